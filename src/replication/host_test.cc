@@ -51,6 +51,62 @@ protected:
     }
 };
 
+// ---- batches of the engine ----
+
+class BusyShard : public ReplicationHost {
+protected:
+    BusyShard() {
+        must_open();
+        on_core([this] { host_->set_level(kNewestLevel); });
+        create(kA);
+        world_.run_for(std::chrono::seconds(2));
+        while (!has_open_batch() && count_ < 10) {
+            increment(kA, "n");
+            ++count_;
+        }
+    }
+
+    bool has_open_batch() {
+        mvcc::Shard& shard = group(kA).shard();
+        return shard.engine().applied_index() < shard.applied_index();
+    }
+
+    int count_ = 0;
+};
+
+TEST_F(BusyShard, ShowsItsWritesAtOnceAndCommitsThemWithTheNextTick) {
+    ASSERT_TRUE(has_open_batch());
+    EXPECT_EQ(value(kA, "n"), std::to_string(count_));
+
+    world_.run_for(options_.timing.tick);
+
+    EXPECT_FALSE(has_open_batch());
+}
+
+TEST_F(BusyShard, CommitsALargeBatchAtOnce) {
+    ASSERT_TRUE(has_open_batch());
+
+    put(kA, "large", Bytes(100'000, 'v'));
+
+    EXPECT_FALSE(has_open_batch());
+}
+
+TEST_F(BusyShard, AppliesItsOpenBatchOnceAfterACrash) {
+    ASSERT_TRUE(run(host_->persist_all()).ok());
+    EXPECT_EQ(host_->statistics().front().durable, host_->statistics().front().applied);
+    while (!has_open_batch() && count_ < 20) {
+        increment(kA, "n");
+        ++count_;
+    }
+    ASSERT_TRUE(has_open_batch());
+
+    crash();
+    must_open();
+
+    EXPECT_EQ(value(kA, "n"), std::to_string(count_));
+    EXPECT_TRUE(verify().ok());
+}
+
 // ---- recovery ----
 
 TEST_F(ReplicationHost, RecoversWhatWasAcknowledgedFromTheLogAlone) {

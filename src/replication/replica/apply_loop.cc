@@ -385,18 +385,34 @@ void ApplyLoop::commit_later() {
     env_.scheduler.at_turn_end(*this, async::TurnEndHook::Phase::kSubmit);
 }
 
-Status ApplyLoop::finish_batch() {
-    return shard_->finish_batch();
+void ApplyLoop::tick() {
+    outcomes_.tick();
+    is_busy_ = false;
+    commit_extended();
+}
+
+void ApplyLoop::commit_extended() {
+    if (is_extended_ && may_commit()) {
+        commit();
+    }
 }
 
 void ApplyLoop::run_at_turn_end() {
-    if (is_closed_ || is_in_batch() || is_halted_ || is_paused_) {
+    if (!may_commit()) {
         return;
     }
     if (!queue_.empty()) {
         run();
-        return;
+    } else if (is_busy_ && shard_->can_extend_batch()) {
+        is_extended_ = true;
+    } else {
+        commit();
     }
+}
+
+void ApplyLoop::commit() {
+    is_busy_ = true;
+    is_extended_ = false;
     const Status committed = shard_->finish_batch();
     if (committed.ok()) {
         return;

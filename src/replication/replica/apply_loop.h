@@ -4,6 +4,9 @@
 // disk gets the records which a batch reads brought in first, so that applying never blocks the
 // core. A long delete of a range takes a turn for each slice, and the entries behind it wait. So
 // does a bundle that replaces large records.
+//
+// A commit of the engine costs as much as several small writes, and neither reads nor durability
+// depend on it. So a shard that is written often keeps a small batch open until the next tick.
 #pragma once
 
 #include <cstddef>
@@ -115,10 +118,11 @@ public:
     // From now on nothing waits for space: what cannot be committed is left to the log.
     void stop_waiting() { is_ending_ = true; }
 
-    // Ends the open batch where that does not block. Errors: kUnavailable: it would; kDiskFull.
-    Status finish_batch();
-    // Commits what was applied at the end of this turn.
+    // Commits what was applied at the end of this turn, or with the next tick().
     void commit_later();
+    // Commits a batch that was kept open. Requires of both: not called from an outcome.
+    void commit_extended();
+    void tick();
 
     // Starts no new batch while it waits: under load one follows another without a gap. The caller
     // must call run() afterwards.
@@ -145,6 +149,9 @@ private:
     [[nodiscard]] bool can_apply_next() const {
         return !queue_.empty() && !is_halted_ && !is_in_command() && !shard_->is_batch_full();
     }
+    [[nodiscard]] bool may_commit() const {
+        return !is_closed_ && !is_in_batch() && !is_halted_ && !is_paused_;
+    }
     // The first entries of the queue that hold at most `commands_max` commands; at least one.
     struct Front {
         std::size_t entries = 0;
@@ -159,6 +166,7 @@ private:
     async::Task<void> wait_for_reads(Index last);
     async::Task<Status> prefetch_and_apply(std::size_t* count_max);
     void run_at_turn_end() override;
+    void commit();
     void start_applying();
     void apply_resident();
     async::Task<void> apply_with_prefetch();
@@ -189,6 +197,8 @@ private:
     std::size_t gap_waiters_ = 0;
     bool is_applying_ = false;
     bool is_committing_ = false;  // commit_when_ready() is under way: nothing may be applied
+    bool is_busy_ = false;        // it has committed since the last tick, or in it
+    bool is_extended_ = false;    // the open batch waits for a tick
     bool is_paused_ = false;
     bool is_halted_ = false;
     bool is_out_of_room_ = false;

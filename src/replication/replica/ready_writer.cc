@@ -162,7 +162,11 @@ ReadyWriter::Done ReadyWriter::take_done(std::uint64_t durable_write) {
     while (!writing_.empty() && writing_.front().write <= durable_write) {
         Writing& written = writing_.front();
         done.seq = std::max(done.seq, written.seq);
-        std::ranges::move(written.then_send, std::back_inserter(done.messages));
+        if (done.messages.empty()) {
+            done.messages.swap(written.then_send);
+        } else {
+            std::ranges::move(written.then_send, std::back_inserter(done.messages));
+        }
         writing_.pop_front();
     }
     return done;

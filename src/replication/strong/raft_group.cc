@@ -221,7 +221,7 @@ void RaftGroup::tick() {
     publish_consensus();
     window_.update_time();
     programs_.tick();
-    apply_.outcomes().tick();
+    apply_.tick();
     if (engine_state_ == EngineState::kOpen && life_ == Life::kRunning) {
         hold_.tick(*engine_, last_index(), apply_.applied());
     }

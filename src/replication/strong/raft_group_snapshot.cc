@@ -24,6 +24,7 @@ Result<std::unique_ptr<storage::SnapshotSource>> RaftGroup::snapshot_source() {
 }
 
 storage::ChangeLog* RaftGroup::tend() {
+    apply_.commit_extended();  // the engine does some of its work only between two batches
     if (engine_state_ != EngineState::kOpen || life_ != Life::kRunning || is_quarantined()) {
         return nullptr;
     }
