@@ -135,11 +135,11 @@ async::Task<Status> Node::open() {
     co_return Status();
 }
 
-// Without a log nothing can be replicated truthfully.
 bool Node::has_peers() const {
     return kv_->view()->metadata.nodes.size() > 1;
 }
 
+// Without a log nothing can be replicated truthfully.
 bool Node::is_alone() const {
     return config_.alone || config_.host.wal.durability == storage::Durability::kMemory;
 }
