@@ -307,8 +307,9 @@ bool Shard::is_batch_full() const {
 bool Shard::can_extend_batch() const {
     // Until its commit, a batch counts in no memory budget.
     constexpr std::uint64_t kExtendedBytesMax = 64U << 10U;
-    return applier_->writer().written_bytes() - committed_bytes_ < kExtendedBytesMax &&
-           !has_sweep_unwritten() && engine_.can_extend_batch();
+    const internal::RecordWriter& writer = applier_->writer();
+    return writer.written_bytes() - committed_bytes_ < kExtendedBytesMax &&
+           !writer.history().is_floor_due() && !has_sweep_unwritten() && engine_.can_extend_batch();
 }
 
 bool Shard::is_history_behind() const {

@@ -95,8 +95,7 @@ void FiledHistory::store() {
     if (!filed_after_) {
         return;
     }
-    // Without history the compacted revision rises with every change, and is not worth a row.
-    if (state_.history_ms != 0 || !log_->is_empty()) {
+    if (is_floor_due()) {
         log_->raise_floor(state_.compacted_revision, state_.last_stamp.milliseconds());
     }
     if (*filed_after_ != Revision() && state_.compacted_revision >= *filed_after_) {

@@ -54,6 +54,13 @@ public:
     void append_unknown_elements(ByteView owner);
     // Before every commit.
     void store();
+    // Whether store() would raise the floor of the files. The floor takes the time of that call,
+    // and reads by time cannot go below it.
+    [[nodiscard]] bool is_floor_due() const {
+        // Without history the compacted revision rises with every change, and is not worth a row.
+        return filed_after_ && log_->floor() < state_.compacted_revision &&
+               (state_.history_ms != 0 || !log_->is_empty());
+    }
     [[nodiscard]] bool is_backed_up() const { return filed_after_ && log_->is_backed_up(); }
 
 private:
