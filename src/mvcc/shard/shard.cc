@@ -305,7 +305,7 @@ bool Shard::is_batch_full() const {
 }
 
 bool Shard::can_extend_batch() const {
-    // Until its commit, a batch counts in no memory budget.
+    // The engine counts its rows. This also counts the records that go to the history.
     constexpr std::uint64_t kExtendedBytesMax = 64U << 10U;
     const internal::RecordWriter& writer = applier_->writer();
     return writer.written_bytes() - committed_bytes_ < kExtendedBytesMax &&

@@ -128,6 +128,11 @@ public:
     }
     // By every put of the open period.
     [[nodiscard]] std::uint64_t written_bytes() const { return open_->written_bytes; }
+    // The part of those that came since the last note_commit().
+    [[nodiscard]] std::uint64_t uncommitted_bytes() const {
+        return open_->written_bytes - open_->committed_bytes;
+    }
+    void note_commit() { open_->committed_bytes = open_->written_bytes; }
 
 private:
     struct OfTable {
@@ -155,7 +160,8 @@ private:
         std::uint8_t number_marks = 0;
         bool has_listed = false;
         std::uint64_t written_bytes = 0;
-        Index applied;  // once frozen
+        std::uint64_t committed_bytes = 0;  // of those
+        Index applied;                      // once frozen
 
         [[nodiscard]] OfTable& of(Table table) { return tables[static_cast<std::size_t>(table)]; }
     };

@@ -19,6 +19,9 @@ constexpr std::size_t kRowsPerStep = 512;
 // Files of a cleared table go with the next flush. From this size on, it begins at once.
 constexpr std::uint64_t kClearedBytesMin = 8U << 20U;
 
+// The budget for changed rows is checked only at commits.
+constexpr std::uint64_t kExtendedBatchBytesMax = 64U << 10U;
+
 }  // namespace
 
 TieredEngine::TieredEngine(env::Env& env, std::string directory, EngineOptions options)
@@ -31,7 +34,7 @@ TieredEngine::TieredEngine(env::Env& env, std::string directory, EngineOptions o
       tuner_(*options_.memory, share_),
       residence_(env, {.tables = tables_, .changes = changes_, .share = share_}),
       loads_(env.scheduler, [this](auto loads) { return files_->load(loads); }),
-      history_(env, *this, directory_, options_.history),
+      history_(env, *this, directory_, options_.history, [this] { tables_.open_batch(); }),
       gate_(env.scheduler) {
     history_.limit_memory(share_.buffer_bytes());
 }
@@ -162,6 +165,7 @@ Status TieredEngine::commit(Index applied) {
     KVSTORE_TRY_OK(failure_);
     const bool has_changed = tables_.batch_is_open() || applied != tables_.applied();
     tables_.commit(applied);
+    changes_.note_commit();
     residence_.adjust();
     Status room = keeper_->on_commit(has_changed);
     cut_to_leave();
@@ -179,7 +183,8 @@ async::Task<Status> TieredEngine::commit_when_ready(Index applied) {
 // An engine that is not resident evicts rows at its commits.
 bool TieredEngine::can_extend_batch() const {
     return is_resident() && flusher_ != nullptr && !flusher_->is_requested() &&
-           waiting_scrub_count_ == 0 && failure_.ok();
+           changes_.uncommitted_bytes() < kExtendedBatchBytesMax && waiting_scrub_count_ == 0 &&
+           failure_.ok();
 }
 
 void TieredEngine::cut_to_leave() {
