@@ -3,7 +3,7 @@
 #pragma once
 
 #include <cstddef>
-#include <list>
+#include <deque>
 #include <map>
 #include <optional>
 #include <utility>
@@ -49,7 +49,7 @@ private:
     [[nodiscard]] Write* find_mergeable(ByteView key);
 
     bool is_merging_ = false;
-    std::list<Write> writes_;
+    std::deque<Write> writes_;
     std::map<ByteView, Write*> newest_;
     std::vector<std::pair<ByteView, ByteView>> forgotten_;
     std::size_t bytes_ = 0;
