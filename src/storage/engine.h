@@ -286,6 +286,10 @@ public:
     //         kIoError, kCorruption: this replica must not be used any more.
     virtual Status commit(Index applied) = 0;
     virtual async::Task<Status> commit_when_ready(Index applied) = 0;
+    // Opens a batch, as a write does, for a command that only adds to changes().
+    virtual void open_batch() {}
+    // Budgets are checked only at commits, so a batch is not extended once it has this size.
+    static constexpr std::uint64_t kExtendedBatchBytesMax = 64U << 10U;
     // Whether the open batch may go on for a few more turns: nothing waits for its commit.
     [[nodiscard]] virtual bool can_extend_batch() const { return false; }
 

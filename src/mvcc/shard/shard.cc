@@ -306,9 +306,8 @@ bool Shard::is_batch_full() const {
 
 bool Shard::can_extend_batch() const {
     // The engine counts its rows. This also counts the records that go to the history.
-    constexpr std::uint64_t kExtendedBytesMax = 64U << 10U;
     const internal::RecordWriter& writer = applier_->writer();
-    return writer.written_bytes() - committed_bytes_ < kExtendedBytesMax &&
+    return writer.written_bytes() - committed_bytes_ < storage::Engine::kExtendedBatchBytesMax &&
            !writer.history().is_floor_due() && !has_sweep_unwritten() && engine_.can_extend_batch();
 }
 

@@ -41,10 +41,8 @@ protected:
     sim::Host& machine_ = world_.add_host("n1");
     mvcc::testing::MapEngine rows_;
     storage::HistoryOptions options_ = storage::HistoryOptions::with_files_of(1000);
-    storage::ChangeLog large_{machine_.env(), rows_, "large", options_, [] {
-                              }};
-    storage::ChangeLog small_{machine_.env(), rows_, "small", options_, [] {
-                              }};
+    storage::ChangeLog large_{machine_.env(), rows_, "large", options_};
+    storage::ChangeLog small_{machine_.env(), rows_, "small", options_};
     std::array<storage::ChangeLog*, 2> logs_{&small_, &large_};
 };
 

@@ -31,13 +31,11 @@ std::size_t block_capacity(std::uint64_t flush_bytes) {
 ChangeLog::ChangeLog(env::Env& env,
                      Engine& engine,
                      const std::string& engine_directory,
-                     HistoryOptions options,
-                     Callback<void()> open_batch)
+                     HistoryOptions options)
     : env_(env),
       engine_(engine),
       directory_(engine_directory + "/history"),
       options_(options),
-      open_batch_(std::move(open_batch)),
       file_bytes_(options.file_bytes),
       flush_bytes_(options.flush_bytes),
       backlog_bytes_max_(options.tail_bytes_max),
@@ -116,7 +114,8 @@ void ChangeLog::append_patch(history::Entry entry, std::size_t body_size, Splice
 }
 
 void ChangeLog::open_piece(std::uint64_t time_ms) {
-    open_batch_();
+    // A command may write no row, and its changes must still not be stored before its commit.
+    engine_.open_batch();
     // A file that the floor has reached takes no more, or a quiet shard would keep it for days.
     if (files_.empty() || files_.back()->size >= file_bytes_ || files_.back()->base < floor_) {
         auto file = std::make_shared<history::ChangeFile>();

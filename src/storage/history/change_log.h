@@ -88,13 +88,10 @@ using HeadTest = Callback<bool(ByteView key, ByteView head)>;
 class ChangeLog {
 public:
     // Its files stand in the folder `history` of `engine_directory`.
-    // `open_batch` is called before an append, unless the engine has had no commit since the last.
-    // A command may write no row, and its changes must still not be stored before its commit.
     ChangeLog(env::Env& env,
               Engine& engine,
               const std::string& engine_directory,
-              HistoryOptions options,
-              Callback<void()> open_batch);
+              HistoryOptions options);
     ChangeLog(const ChangeLog&) = delete;
     ChangeLog& operator=(const ChangeLog&) = delete;
     ~ChangeLog();
@@ -291,7 +288,6 @@ private:
     Engine& engine_;
     const std::string directory_;
     const HistoryOptions options_;
-    Callback<void()> open_batch_;
 
     std::uint64_t file_bytes_;
     std::uint64_t flush_bytes_;

@@ -19,9 +19,6 @@ constexpr std::size_t kRowsPerStep = 512;
 // Files of a cleared table go with the next flush. From this size on, it begins at once.
 constexpr std::uint64_t kClearedBytesMin = 8U << 20U;
 
-// The budget for changed rows is checked only at commits.
-constexpr std::uint64_t kExtendedBatchBytesMax = 64U << 10U;
-
 }  // namespace
 
 TieredEngine::TieredEngine(env::Env& env, std::string directory, EngineOptions options)
@@ -34,7 +31,7 @@ TieredEngine::TieredEngine(env::Env& env, std::string directory, EngineOptions o
       tuner_(*options_.memory, share_),
       residence_(env, {.tables = tables_, .changes = changes_, .share = share_}),
       loads_(env.scheduler, [this](auto loads) { return files_->load(loads); }),
-      history_(env, *this, directory_, options_.history, [this] { tables_.open_batch(); }),
+      history_(env, *this, directory_, options_.history),
       gate_(env.scheduler) {
     history_.limit_memory(share_.buffer_bytes());
 }

@@ -71,6 +71,7 @@ public:
     void erase_range(Table table, ByteView from, ByteView to) override;
     Status commit(Index applied) override;
     async::Task<Status> commit_when_ready(Index applied) override;
+    void open_batch() override { tables_.open_batch(); }
     [[nodiscard]] bool can_extend_batch() const override;
     Status visit_ledger(RowVisitor visitor) override;
     [[nodiscard]] ChangeLog* changes() override { return &history_; }
