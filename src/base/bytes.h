@@ -2,6 +2,7 @@
 // them, compared as unsigned bytes.
 #pragma once
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 
@@ -21,6 +22,14 @@ using ByteView = std::string_view;
         end.pop_back();
     }
     return end;
+}
+
+// Empties a buffer that is used again, and frees it if it has grown beyond `kept_bytes_max`.
+inline void recycle(Bytes& buffer, std::size_t kept_bytes_max) {
+    if (buffer.capacity() > kept_bytes_max) {
+        Bytes().swap(buffer);
+    }
+    buffer.clear();
 }
 
 }  // namespace kvstore

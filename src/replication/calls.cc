@@ -12,8 +12,6 @@ static_assert(std::is_trivially_copyable_v<mvcc::Control>);
 static_assert(std::is_trivially_copyable_v<mvcc::OperationResult>);
 static_assert(std::is_trivially_copyable_v<mvcc::CommandResult>);
 
-constexpr std::size_t kRecycledBytesMax = 64U << 10U;
-
 // The view has come with its size, and still points at the sender's bytes.
 void take_view(Decoder& from, ByteView& view) {
     view = from.bytes(view.size());
@@ -111,13 +109,6 @@ mvcc::OperationResult take_result(Decoder& from) {
         take_view(from, result.previous->value);
     }
     return result;
-}
-
-void recycle(Bytes& buffer) {
-    if (buffer.capacity() > kRecycledBytesMax) {
-        Bytes().swap(buffer);
-    }
-    buffer.clear();
 }
 
 }  // namespace kvstore::replication

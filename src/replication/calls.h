@@ -54,8 +54,8 @@ void put_record(Bytes& to, const std::optional<mvcc::Record>& record);
 void put_result(Bytes& to, const mvcc::OperationResult& result);
 [[nodiscard]] mvcc::OperationResult take_result(Decoder& from);
 
-// Empties a buffer that is used again, and frees it if one large message has made it grow.
-void recycle(Bytes& buffer);
+// A buffer for calls or replies is freed if one message has made it larger.
+constexpr std::size_t kRecycledBytesMax = 64U << 10U;
 
 // Bounds the bytes of replies that no session has taken yet. A short request can ask for a long
 // value, and the clients' budget sees a reply only once it has arrived.

@@ -28,10 +28,7 @@ mvcc::Command KeptWrite::command() const {
 
 void KeptWrite::release() {
     constexpr std::size_t kReusedBytesMax = 512;
-    if (bytes_.capacity() > kReusedBytesMax) {
-        Bytes().swap(bytes_);
-    }
-    bytes_.clear();
+    recycle(bytes_, kReusedBytesMax);
 }
 
 }  // namespace kvstore::kv

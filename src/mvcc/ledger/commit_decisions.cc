@@ -6,6 +6,11 @@
 #include "mvcc/planted_bugs.h"
 
 namespace kvstore::mvcc {
+namespace {
+
+constexpr std::size_t kEncodedBytesKeptMax = 4096;
+
+}  // namespace
 
 const CommitDecision* CommitDecisions::find(txn::Id id) const {
     const auto found = decisions_.find(id);
@@ -35,7 +40,7 @@ std::vector<txn::Id> CommitDecisions::find_old(std::uint64_t now_ms) const {
 }
 
 ByteView CommitDecisions::encode(const CommitDecision& decision) {
-    recycle_encoded();
+    recycle(encoded_, kEncodedBytesKeptMax);
     put_fixed(encoded_, decision.kind);
     put_varint(encoded_, decision.at_ms);
     put_varint(encoded_, decision.revision.value());
@@ -44,17 +49,9 @@ ByteView CommitDecisions::encode(const CommitDecision& decision) {
 }
 
 ByteView CommitDecisions::encode(const Floor& floor) {
-    recycle_encoded();
+    recycle(encoded_, kEncodedBytesKeptMax);
     put_varint(encoded_, floor.number);
     return encoded_;
-}
-
-void CommitDecisions::recycle_encoded() {
-    constexpr std::size_t kKeptBytesMax = 4096;
-    if (encoded_.capacity() > kKeptBytesMax) {
-        Bytes().swap(encoded_);
-    }
-    encoded_.clear();
 }
 
 void CommitDecisions::defer(txn::Id id, Decided& decided) {

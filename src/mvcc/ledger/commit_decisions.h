@@ -72,7 +72,6 @@ private:
     // The view lasts until the next call.
     ByteView encode(const CommitDecision& decision);
     ByteView encode(const Floor& floor);
-    void recycle_encoded();
     void defer(txn::Id id, Decided& decided);
     Map::iterator forget(Map::iterator at);
 

@@ -84,7 +84,7 @@ Status ShardCaller::end_call(env::CoreId core, CallHead head, Proposal* proposal
         spare_.push_back(std::make_unique<Call>(*this));
     }
     Status sent = link_.call(core, request_, spare_.back().get());
-    recycle(request_);
+    recycle(request_, kRecycledBytesMax);
     if (sent.ok()) {
         Call* const call = spare_.back().release();
         spare_.pop_back();
@@ -248,7 +248,7 @@ storage::Lookup ForeignGroup::find(ByteView key, std::uint64_t now_ms, mvcc::Rec
     if (++read_count_ % kReadsToldAtOnce == 0) {
         window_->far_read_count.fetch_add(kReadsToldAtOnce, std::memory_order_relaxed);
     }
-    recycle(caller_.row_);
+    recycle(caller_.row_, kRecycledBytesMax);
     const storage::Lookup found = window_->state.find(*reader, key, &caller_.row_, record);
     if (found == storage::Lookup::kFound && record->expires_at_ms != 0 &&
         may_have_expired(*record, now_ms)) {

@@ -62,7 +62,7 @@ public:
         const bool fits = size == 0 || server_.room_.has_room_for_outcome(bytes.size() + size);
         if (lacking_bytes > 0 || !fits) {
             lacking_bytes += bytes.size() + size;
-            recycle(bytes);
+            recycle(bytes, kRecycledBytesMax);
             return;
         }
         Group* const group = queue->shard->group;
@@ -280,7 +280,7 @@ void ShardServer::drain(Queue& queue) {
 void ShardServer::send(const env::ReplyPath& path, Bytes& reply) {
     room_.on_sent(reply.size());
     link_.reply(path, reply);
-    recycle(reply);
+    recycle(reply, kRecycledBytesMax);
 }
 
 Status ShardServer::lack_of_room(std::size_t wanted) const {

@@ -120,9 +120,11 @@ void pack_ends(mvcc::Command& command, std::uint64_t now_ms) {
 
 Bytes encode_for_leader(const mvcc::Command& command, std::uint64_t now_ms) {
     // A step of a transaction would otherwise grow in four allocations.
-    constexpr std::size_t kUsualBytes = 256;
+    constexpr std::size_t kUsualStepBytes = 256;
     Bytes encoded;
-    encoded.reserve(kUsualBytes);
+    if (command.control) {
+        encoded.reserve(kUsualStepBytes);
+    }
     if (std::ranges::any_of(command.operations, names_end) ||
         std::ranges::any_of(command.else_operations, names_end)) {
         mvcc::Command packed = command;
