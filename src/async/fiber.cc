@@ -39,7 +39,57 @@ StackBounds end_switch([[maybe_unused]] void* saved) {
     return from;
 }
 
+// The last frames of a fiber never return, so the sanitizer still guards their variables.
+void forget_frames([[maybe_unused]] StackBounds stack) {
+#ifdef KVSTORE_TELLS_STACK_SWITCHES
+    __asan_unpoison_memory_region(stack.bottom, stack.size);
+#endif
+}
+
+// Makes Boost leave a stack to its owner.
+struct BorrowedStack {
+    static void deallocate(boost::context::stack_context& /*stack*/) {}
+};
+
 }  // namespace
+
+class FiberStacks::Stack {
+public:
+    Stack() = default;
+    Stack(const Stack&) = delete;
+    Stack& operator=(const Stack&) = delete;
+    ~Stack() { allocator_.deallocate(memory_); }
+
+    [[nodiscard]] boost::context::preallocated memory() const {
+        return {memory_.sp, memory_.size, memory_};
+    }
+    [[nodiscard]] StackBounds bounds() const {
+        return {.bottom = static_cast<char*>(memory_.sp) - memory_.size, .size = memory_.size};
+    }
+
+private:
+    boost::context::protected_fixedsize_stack allocator_{kFiberStackBytes};
+    boost::context::stack_context memory_ = allocator_.allocate();
+};
+
+FiberStacks::FiberStacks() = default;
+FiberStacks::~FiberStacks() = default;
+
+std::unique_ptr<FiberStacks::Stack> FiberStacks::take() {
+    if (spare_.empty()) {
+        return std::make_unique<Stack>();
+    }
+    std::unique_ptr<Stack> stack = std::move(spare_.back());
+    spare_.pop_back();
+    return stack;
+}
+
+void FiberStacks::put_back(std::unique_ptr<Stack> stack) {
+    if (spare_.size() < kSpareCountMax) {
+        forget_frames(stack->bounds());
+        spare_.push_back(std::move(stack));
+    }
+}
 
 struct Fiber::Context {
     boost::context::fiber core;
@@ -47,12 +97,11 @@ struct Fiber::Context {
     std::optional<Task<void>> awaited;
 };
 
-Task<void> Fiber::run(Callback<void(Fiber& fiber)> work) {
+Task<void> Fiber::run(Callback<void(Fiber& fiber)> work, FiberStacks* stacks) {
+    FiberStacks own;
+    FiberStacks& pool = stacks != nullptr ? *stacks : own;
+    std::unique_ptr<FiberStacks::Stack> stack = pool.take();
     Context context;
-    boost::context::protected_fixedsize_stack allocator(kFiberStackBytes);
-    const boost::context::stack_context stack = allocator.allocate();
-    const StackBounds bounds{.bottom = static_cast<char*>(stack.sp) - stack.size,
-                             .size = stack.size};
     const auto body = [&context, &work](boost::context::fiber&& core) {
         context.core_stack = end_switch(/*saved=*/nullptr);
         context.core = std::move(core);
@@ -61,16 +110,14 @@ Task<void> Fiber::run(Callback<void(Fiber& fiber)> work) {
         begin_switch(/*saved=*/nullptr, context.core_stack);
         return std::move(context.core);
     };
-    boost::context::fiber inside(std::allocator_arg,
-                                 boost::context::preallocated(stack.sp, stack.size, stack),
-                                 std::move(allocator),
-                                 body);
+    boost::context::fiber inside(std::allocator_arg, stack->memory(), BorrowedStack(), body);
     for (;;) {
         void* saved = nullptr;
-        begin_switch(&saved, bounds);
+        begin_switch(&saved, stack->bounds());
         inside = std::move(inside).resume();
         end_switch(saved);
         if (!context.awaited) {
+            pool.put_back(std::move(stack));
             co_return;
         }
         Task<void> task = *std::move(context.awaited);

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <string>
+#include <vector>
 
 #include <gtest/gtest.h>
 
@@ -89,6 +90,25 @@ TEST_F(Fibers, OneCanAwaitAnother) {
     run();
 
     EXPECT_EQ(order_, "io.");
+}
+
+TEST_F(Fibers, AStackIsReusedOnlyAfterItsFiberHasEnded) {
+    FiberStacks stacks;
+    std::vector<const void*> frames;
+    const auto note_frame = [&](Fiber& fiber) {
+        frames.push_back(__builtin_frame_address(0));
+        fiber.await(wait_a_turn(&scheduler_));
+    };
+
+    spawn(Fiber::run(note_frame, &stacks));
+    run();
+    spawn(Fiber::run(note_frame));  // would get the same addresses if the first stack were freed
+    spawn(Fiber::run(note_frame, &stacks));
+    spawn(Fiber::run(note_frame, &stacks));
+    run();
+
+    EXPECT_EQ(frames.at(2), frames.at(0));
+    EXPECT_NE(frames.at(3), frames.at(0));
 }
 
 }  // namespace

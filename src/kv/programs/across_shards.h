@@ -7,6 +7,7 @@
 #include <deque>
 #include <vector>
 
+#include "async/fiber.h"
 #include "async/sync.h"
 #include "kv/programs/contention.h"
 #include "kv/programs/programs.h"
@@ -40,6 +41,7 @@ struct CrossShardQueue {
 async::Task<void> run_across_shards(ShardClient* reader,
                                     Writes* writes,
                                     CrossShardQueue* queue,
-                                    ContendedKeys* contended);
+                                    ContendedKeys* contended,
+                                    async::FiberStacks* stacks);
 
 }  // namespace kvstore::kv

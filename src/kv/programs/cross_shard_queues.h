@@ -46,6 +46,7 @@ private:
     // the queue of its first waiting program.
     boost::unordered_flat_map<std::uint64_t, Use> uses_;
     ContendedKeys contended_;
+    async::FiberStacks stacks_;
 };
 
 }  // namespace kvstore::kv

@@ -66,7 +66,8 @@ async::Task<Status> run_local(ShardClient* reader,
                          .reply = async::OneShot<Result<Bytes>>(reader->core().env().scheduler)};
     CrossShardQueue queue{.programs = {&queued}};
     ContendedKeys contended;
-    co_await run_across_shards(reader, writes, &queue, &contended);
+    async::FiberStacks stacks;
+    co_await run_across_shards(reader, writes, &queue, &contended, &stacks);
     const Result<Bytes> reply = co_await queued.reply;
     co_return reply.status();
 }
