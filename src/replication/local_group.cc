@@ -106,8 +106,11 @@ async::Task<bool> LocalGroup::bring(const std::vector<Bytes>* keys) {
     constexpr std::size_t kBroughtBytesMax = 1U << 20U;
     async::Gate& entered = gate();
     const async::GateGuard guard(entered);
-    if (!guard.is_inside() || !shard().engine().view_blocks() || keys->size() > kBroughtKeysMax) {
+    if (!guard.is_inside() || keys->size() > kBroughtKeysMax) {
         co_return false;
+    }
+    if (!shard().engine().view_blocks()) {
+        co_return !shard().is_in_command();
     }
     const Status brought = co_await shard().engine().prefetch(*keys, kBroughtBytesMax);
     co_return brought.ok() && !entered.is_closing();
