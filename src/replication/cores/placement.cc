@@ -68,7 +68,7 @@ env::CoreId Placement::place(const Shard& shard) {
 }
 
 void Placement::place_on(env::CoreId core, const Shard& shard) {
-    const bool is_new = placed_.emplace(shard.id, Placed{.core = core, .shard = shard}).second;
+    const bool is_new = placed_.try_emplace(shard.id, Placed{.core = core, .shard = shard}).second;
     KVSTORE_ASSERT(is_new);
     Load& load = loads_of(shard)[core.value()];
     load.count += is_at_home(shard.id) ? 0U : 1U;

@@ -2,12 +2,12 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <vector>
 
 #include "base/callback.h"
 #include "base/id.h"
+#include "base/id_map.h"
 #include "env/cores.h"
 
 namespace kvstore::replication {
@@ -71,7 +71,7 @@ private:
     Callback<std::uint64_t(ShardId)> load_of_;  // empty: no shard is busy
     std::vector<Load> replicas_;                // by core
     std::vector<Load> routes_;                  // the same
-    std::map<ShardId, Placed> placed_;
+    IdMap<ShardId, Placed> placed_;
     std::size_t far_count_ = 0;
 };
 

@@ -5,13 +5,13 @@
 #pragma once
 
 #include <cstddef>
-#include <map>
 #include <memory>
 #include <vector>
 
 #include "base/bytes.h"
 #include "base/coding.h"
 #include "base/id.h"
+#include "base/id_map.h"
 #include "env/core_link.h"
 #include "replication/calls.h"
 #include "replication/group.h"
@@ -59,7 +59,7 @@ private:
     const std::size_t core_count_;
     const bool has_log_;
     ReplyRoom& room_;
-    std::map<ShardId, std::unique_ptr<Served>> shards_;
+    IdMap<ShardId, std::unique_ptr<Served>> shards_;
     std::vector<std::unique_ptr<Served>> forgotten_;  // while their queues have calls
     std::vector<std::unique_ptr<Visit>> spare_;
     Bytes reply_;

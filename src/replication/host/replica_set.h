@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/id_map.h"
 #include "env/worker.h"
 #include "replication/fenced_replicas.h"
 #include "replication/host/child_shards.h"
@@ -146,7 +147,7 @@ public:
 
     // ---- for its parts, and the sets of other cores ----
 
-    [[nodiscard]] const std::map<ShardId, Replica>& replicas() const { return replicas_; }
+    [[nodiscard]] const IdMap<ShardId, Replica>& replicas() const { return replicas_; }
     // Shards under their ids, which stay valid while shards come and go.
     [[nodiscard]] std::vector<ShardId> shard_ids() const;
     [[nodiscard]] bool is_fenced(ShardId shard) const { return fenced_.contains(shard); }
@@ -224,7 +225,7 @@ private:
     HostTies ties_;
     HostShardActor actor_{*this};
     std::unique_ptr<NodeLog> log_;
-    std::map<ShardId, Replica> replicas_;
+    IdMap<ShardId, Replica> replicas_;
     RoundConfirmer confirmer_{shared_, options_.transport, ties_.waits};
     Routes routes_;
     slices::SliceHost slices_{shared_, options_, *this};

@@ -102,10 +102,10 @@ void ReplicaSet::add(ShardDescription description, std::unique_ptr<RaftGroup> gr
             ShardPolicy* const rules = policy();
             return rules != nullptr ? rules->cache_options(id) : mvcc::CacheOptions();
         });
-    replicas_.emplace(id,
-                      Replica{.description = std::move(description),
-                              .group = std::move(group),
-                              .maintenance = std::move(maintenance)});
+    replicas_.try_emplace(id,
+                          Replica{.description = std::move(description),
+                                  .group = std::move(group),
+                                  .maintenance = std::move(maintenance)});
 }
 
 // ---- shards come and go ----

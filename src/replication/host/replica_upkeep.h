@@ -3,10 +3,10 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <vector>
 
+#include "base/id_map.h"
 #include "cluster/idle_pace.h"
 #include "replication/host.h"
 #include "replication/strong/maintenance.h"
@@ -45,7 +45,7 @@ public:
 
     ReplicaUpkeep(GroupShared& shared,
                   const HostSettings& settings,
-                  std::map<ShardId, Replica>& replicas)
+                  IdMap<ShardId, Replica>& replicas)
         : shared_(shared), settings_(settings), replicas_(replicas) {}
 
     Ticked tick();
@@ -75,7 +75,7 @@ private:
 
     GroupShared& shared_;
     const HostSettings& settings_;
-    std::map<ShardId, Replica>& replicas_;
+    IdMap<ShardId, Replica>& replicas_;
     Sleepers sleepers_;
     std::int64_t asleep_count_ = 0;
     std::vector<NodeId> busy_peers_;

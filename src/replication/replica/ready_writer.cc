@@ -56,19 +56,19 @@ void ReadyWriter::push(raft::Ready ready) {
 }
 
 Status ReadyWriter::write(storage::Wal* wal, storage::WalClient& client) {
-    while (!waiting_.empty()) {
-        raft::Ready& ready = waiting_.front();
-        const Status appended = append(wal, client, ready);
-        if (appended.code() == Code::kDiskFull) {
-            return send_votes_ahead(wal, client);
+    Status appended;
+    auto next = waiting_.begin();
+    for (; next != waiting_.end(); ++next) {
+        appended = append(wal, client, *next);
+        if (!appended.ok()) {
+            break;
         }
-        KVSTORE_TRY_OK(appended);
         writing_.push_back({.write = last_write_,
-                            .seq = ready.seq,
-                            .then_send = std::move(ready.send_after_persist)});
-        waiting_.pop_front();
+                            .seq = next->seq,
+                            .then_send = std::move(next->send_after_persist)});
     }
-    return {};
+    waiting_.erase(waiting_.begin(), next);
+    return appended.code() == Code::kDiskFull ? send_votes_ahead(wal, client) : appended;
 }
 
 Status ReadyWriter::append(storage::Wal* wal, storage::WalClient& client, raft::Ready& ready) {
@@ -159,16 +159,16 @@ Status ReadyWriter::send_votes_ahead(storage::Wal* wal, storage::WalClient& clie
 
 ReadyWriter::Done ReadyWriter::take_done(std::uint64_t durable_write) {
     Done done;
-    while (!writing_.empty() && writing_.front().write <= durable_write) {
-        Writing& written = writing_.front();
-        done.seq = std::max(done.seq, written.seq);
+    auto next = writing_.begin();
+    for (; next != writing_.end() && next->write <= durable_write; ++next) {
+        done.seq = std::max(done.seq, next->seq);
         if (done.messages.empty()) {
-            done.messages.swap(written.then_send);
+            done.messages.swap(next->then_send);
         } else {
-            std::ranges::move(written.then_send, std::back_inserter(done.messages));
+            std::ranges::move(next->then_send, std::back_inserter(done.messages));
         }
-        writing_.pop_front();
     }
+    writing_.erase(writing_.begin(), next);
     return done;
 }
 

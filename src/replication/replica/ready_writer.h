@@ -18,7 +18,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <vector>
 
 #include "base/id.h"
@@ -82,8 +81,9 @@ private:
     raft::HardState state_;
     bool is_state_written_ = true;
     std::uint64_t last_write_ = 0;  // the write of the log that has the newest of what it was given
-    std::deque<raft::Ready> waiting_;  // not in the log yet
-    std::deque<Writing> writing_;
+    // Both are short. A deque would allocate for nearly every element.
+    std::vector<raft::Ready> waiting_;  // not in the log yet
+    std::vector<Writing> writing_;
 };
 
 }  // namespace kvstore::replication

@@ -1,13 +1,13 @@
 #include "storage/wal/log_ports.h"
 
 #include <deque>
-#include <map>
 #include <string>
 #include <utility>
 
 #include "async/scheduler.h"
 #include "base/assert.h"
 #include "base/atomic.h"
+#include "base/id_map.h"
 #include "env/on_core.h"
 #include "storage/planted_bugs.h"
 #include "storage/wal/internal/log.h"
@@ -105,7 +105,7 @@ private:
     Desk& desk_;
     const Published& log_;
     const std::uint64_t buffer_bytes_max_;
-    std::map<GroupId, Member> members_;
+    IdMap<GroupId, Member> members_;
     std::uint64_t next_life_ = 1;
     std::unique_ptr<Batch> filling_ = std::make_unique<Batch>();
     std::vector<std::unique_ptr<Batch>> spare_;

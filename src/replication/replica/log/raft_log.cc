@@ -26,7 +26,13 @@ bool RaftLog::append(raft::Entry entry) {
     if (entry.index <= start_ || entry.index > last_index().next()) {
         return false;
     }
-    truncate(entry.index);
+    if (entry.index <= last_index()) {
+        truncate(entry.index);
+    }
+    if (entry.term != run_term_ || entry.index < run_start_) {
+        run_start_ = entry.index;
+        run_term_ = entry.term;
+    }
     bytes_ += raft::entry_bytes(entry);
     entries_.push_back(std::move(entry));
     return true;
@@ -70,8 +76,10 @@ std::optional<Term> RaftLog::term(Index index) const {
     if (index < start_) {
         return kept_ != nullptr ? kept_->term(index) : std::nullopt;
     }
-    const raft::Entry* const entry = find(index);
-    return entry != nullptr ? std::optional<Term>(entry->term) : std::nullopt;
+    if (index > last_index()) {
+        return std::nullopt;
+    }
+    return index >= run_start_ ? run_term_ : find(index)->term;
 }
 
 raft::LogAnswer RaftLog::entries(Index low,

@@ -79,6 +79,9 @@ private:
     std::deque<raft::Entry> entries_;
     Index start_;
     Term start_term_;
+    // All entries from `run_start_` on have `run_term_`, so term() rarely has to read one.
+    Index run_start_;
+    Term run_term_;
     std::size_t bytes_ = 0;
     raft::SnapshotRef snapshot_;
     std::unique_ptr<KeptEntries> kept_;  // what stands before start_

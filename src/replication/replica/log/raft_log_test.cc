@@ -6,6 +6,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/random.h"
 #include "sim/world.h"
 
 namespace kvstore::replication {
@@ -41,6 +42,27 @@ TEST_F(RaftLogOfFive, KnowsItsEndsAndTheTermBeforeTheFirst) {
     EXPECT_EQ(log_.term(Index(16)), std::nullopt);
     EXPECT_EQ(log_.find(Index(10)), nullptr);
     EXPECT_EQ(log_.bytes(), bytes_of(5));
+}
+
+TEST_F(RaftLogOfFive, TermsAreThoseOfTheEntriesAfterAnyChanges) {
+    Random random(1);
+    for (int step = 0; step < 2000; ++step) {
+        const std::uint64_t start = log_.start_index().value();
+        const std::uint64_t last = log_.last_index().value();
+        const std::uint64_t term = random.between(1, 2);
+        switch (random.below(16)) {
+            case 0: log_.restart(Index(random.below(20)), Term(term)); break;
+            case 1: log_.truncate(Index(random.between(start, last) + 1)); break;
+            case 2: log_.trim(Index(random.between(start, last)), 0, Index(last + 1)); break;
+            case 3: ASSERT_TRUE(log_.append(entry(random.between(start, last) + 1, term))); break;
+            default: ASSERT_TRUE(log_.append(entry(last + 1, term)));
+        }
+
+        for (Index at = log_.first_index(); at <= log_.last_index(); at = at.next()) {
+            ASSERT_EQ(log_.term(at), log_.find(at)->term) << "step " << step;
+        }
+        ASSERT_EQ(log_.term(log_.last_index().next()), std::nullopt);
+    }
 }
 
 TEST_F(RaftLogOfFive, AnEntryInThePlaceOfAnotherEndsWhatFollowedIt) {

@@ -92,7 +92,7 @@ void Routes::forget(ShardId shard) {
 
 void Routes::retire(Map::iterator at) {
     RoutedGroup& retired = *retired_.emplace_back(std::move(at->second));
-    routes_.erase(at);
+    routes_.erase(at->first);
     retired.refuse(closed_status());
 }
 

@@ -11,6 +11,7 @@
 #include "async/task.h"
 #include "base/bytes.h"
 #include "base/id.h"
+#include "base/id_map.h"
 #include "replication/host.h"
 #include "replication/strong/forward_codec.h"
 #include "replication/strong/forwarded/routed_group.h"
@@ -62,7 +63,7 @@ public:
     async::Task<void> finish(async::Deadline deadline);
 
 private:
-    using Map = std::map<ShardId, std::unique_ptr<RoutedGroup>>;
+    using Map = IdMap<ShardId, std::unique_ptr<RoutedGroup>>;
 
     void on_call(NodeId from, rpc::Received request, rpc::Responder responder) override;
     void on_ask(const ForwardRequest& request, rpc::Received received, rpc::Responder responder);
