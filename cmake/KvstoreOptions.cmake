@@ -107,7 +107,7 @@ endif()
 # Packages are optimized by a profile (tools/building/profiling.py). Only the modules that requests pass
 # get these options. The others are compiled as for `release`, so ccache has them already.
 set(kvstore_profiled_modules
-  "^(base|raft|quorum|async|metrics|env|posix|wire|storage|mvcc|rpc|replication|kv|access|services|redis|http|frontend.*)$")
+  "^(base|raft|quorum|txn|async|metrics|env|posix|wire|storage|mvcc|rpc|replication|kv|access|services|redis|http|frontend.*)$")
 set(kvstore_profile_options "")
 if(KVSTORE_PROFILE STREQUAL "generate")
   set(kvstore_profile_options -fprofile-generate)

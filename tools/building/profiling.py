@@ -21,6 +21,7 @@ from common.server_command import server_command
 FOLDER = BUILD / "profiles"
 TIMEOUT_SECONDS = 600
 KEYS = 50_000
+SHARDS = 32
 KEY = "key:__rand_int__"
 SHARDED_DATABASE, QUORUM_DATABASE = 1, 2
 # Arguments of redis-benchmark, with the number of commands.
@@ -62,6 +63,13 @@ PROGRAM_LOADS = (
     ("-P 1 ZADD zset:__rand_int__ __rand_int__ member", 10_000),
     ("-P 1 EVAL return(redis.call('get',KEYS[1])or(redis.call('set',KEYS[1],1,'px',50))) 1 lock:__rand_int__", 10_000),
     ("-P 16 EVAL return(redis.call('incr',KEYS[1])) 1 counter:__rand_int__", 30_000),
+)
+SHARDED_LOADS = (
+    ("-t set -d 100 -P 16", 100_000),
+    ("-t mset -d 100 -c 16", 4_000),
+    (f"-P 4 MGET {KEY} {KEY} {KEY} {KEY}", 10_000),
+    (f"-P 16 HSET {KEY}:hash field __rand_int__", 30_000),
+    (f"-c 16 EVAL redis.call('set',KEYS[1],1);return(redis.call('get',KEYS[2])) 2 {KEY} {KEY}", 5_000),
 )
 
 
@@ -127,7 +135,7 @@ class Training:
             self.call(self.program, *f"stress {target} --keys 2000 --operations {30_000 // share}".split())
 
     def create_keyspaces(self, node: Node) -> None:
-        splits = ",".join(f"key:{KEYS * part // 8:012}" for part in range(1, 8))
+        splits = ",".join(f"key:{KEYS * part // SHARDS:012}" for part in range(1, SHARDS))
         self.cli(node, "keyspace", "create", f"redis/{SHARDED_DATABASE}", "--split-at", splits)
         self.cli(node, "keyspace", "create", f"redis/{QUORUM_DATABASE}", "--replication", "quorum")
 
@@ -174,6 +182,7 @@ def train(training: Training) -> None:
         for node in cluster:
             training.redis(node, PLAIN_LOADS, share=3)
             training.stress(node, share=15)
+            training.redis(node, SHARDED_LOADS, SHARDED_DATABASE)
         training.redis(cluster[0], PROGRAM_LOADS, share=20)
         training.redis(cluster[0], PLAIN_LOADS, SHARDED_DATABASE, share=4)
         training.redis(cluster[0], PLAIN_LOADS, QUORUM_DATABASE, share=8)
