@@ -3,8 +3,22 @@
 #include <utility>
 
 #include "env/on_core.h"
+#include "http/remote_feed.h"
 
 namespace kvstore::server {
+namespace {
+
+// A response that is streamed goes on using objects of the main core.
+async::Task<http::Response> respond_on_main_core(env::Env* env,
+                                                 async::Task<http::Response> responding) {
+    http::Response response = co_await env::on_core(env, env::kHomeCore, std::move(responding));
+    if (response.feed != nullptr) {
+        response.feed = http::make_remote_feed(*env, env::kHomeCore, std::move(response.feed));
+    }
+    co_return response;
+}
+
+}  // namespace
 
 NodeCore::NodeCore(access::Access& access,
                    env::ClientBudget& budget,
@@ -46,7 +60,7 @@ async::Task<http::Response> NodeCore::handle(http::Request request) {
     }
     request.account = nullptr;  // it belongs to this core, where the body is counted already
     request.requester = nullptr;
-    return env::on_core(&env_, env::kHomeCore, home_.respond(std::move(request)));
+    return respond_on_main_core(&env_, home_.respond(std::move(request)));
 }
 
 http::Response NodeCore::refuse(unsigned status, std::string_view why) {

@@ -15,6 +15,7 @@ import time
 import unittest
 
 from harness.cluster import ClusterTestCase, wait_settled
+from harness.feeds import SitesTestCase, brief
 from harness.server import (
     BINARY, BROKEN_CONNECTION, CONFIG_INVALID, CORES, OK, DidNotStart, RedisError, ServerTestCase,
     clean_environment, encode_command,
@@ -257,6 +258,28 @@ class StartAndStop(ServerTestCase):
 
         self.assertIn("exceeds the number of usable CPUs", server.log())
         self.assert_refuses_to_start(self.server("--cores", "0"), CONFIG_INVALID, "--cores", "1 to 256")
+
+
+class Streams(SitesTestCase):
+    """The main core makes these responses, and another core may have the connection."""
+
+    def test_feeds_and_pulling_links_deliver_on_every_core(self):
+        source = self.site("us", "--cores", "4", "--connection-placement", "spread")
+        target = self.site("eu")
+        names = "abcd"
+        streams = {}
+        for name in names:
+            source.call("PUT", f"/v1/feeds/{name}", {"prefix": name, "start": "now"})
+            target.link(name, source.url, "pull", name)
+        for name in names:
+            streams[name] = self.read(source, name)
+
+        for count in range(200):
+            source.pipeline([("SET", name, count) for name in names])
+
+        for name in names:
+            self.assertEqual(brief(streams[name].take(200)), [f"put {name}={count}" for count in range(200)])
+            self.assert_converged(target, source, name, name, {"": "199"})
 
 
 class Cluster(ClusterTestCase):

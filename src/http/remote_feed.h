@@ -1,0 +1,18 @@
+// A streamed response that one core has made for a connection of another core.
+#pragma once
+
+#include <memory>
+
+#include "env/env.h"
+#include "http/feed.h"
+
+namespace kvstore::http {
+
+// Returns: a feed for the core of `env`. It runs `feed` on `owner`, and also destroys it there.
+//          What `feed` writes is copied, and each of its waits visits the connection's core.
+// Requires: nobody else holds `feed`, and its const functions may be called on any core.
+[[nodiscard]] std::shared_ptr<Feed> make_remote_feed(env::Env& env,
+                                                     env::CoreId owner,
+                                                     std::shared_ptr<Feed> feed);
+
+}  // namespace kvstore::http
