@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "kv/shard/local_read.h"
+#include "mvcc/table/row_reader.h"
 #include "replication/host/shown_end.h"
 
 namespace kvstore::kv {
@@ -21,9 +22,20 @@ Status check_key_range(const LocalRead& here, std::span<const Bytes> keys) {
     return {};
 }
 
+// The part of a loan that one request has taken. A pass over its keys frees the copies of the last.
+struct Borrowed {
+    Status raise_to(std::size_t wanted) {
+        const std::size_t before = std::exchange(bytes, std::max(bytes, wanted));
+        return borrow(loan, bytes - before);
+    }
+
+    env::ReadLoan* loan = nullptr;
+    std::size_t bytes = 0;
+};
+
 // Copies the records that `find` returns. Stops at the first key that needs a wait.
 template <typename Find>
-Status copy_records(const GetKeys& request, env::ReadLoan* loan, Find find, Records& to) {
+Status copy_records(const GetKeys& request, Borrowed& borrowed, Find find, Records& to) {
     to.clear();
     to.reserve(request.keys.size());
     std::size_t bytes = 0;
@@ -39,7 +51,7 @@ Status copy_records(const GetKeys& request, env::ReadLoan* loan, Find find, Reco
             if (bytes > request.values_bytes_max) {
                 return too_many_values(request.values_bytes_max);
             }
-            KVSTORE_TRY_OK(borrow(loan, record.value.size()));
+            KVSTORE_TRY_OK(borrowed.raise_to(bytes));
             copy = OwnedRecord::copy_of(record);
         }
     }
@@ -98,7 +110,7 @@ async::Task<Status> GetKey::run(LocalRead* here, Response* response) const {
 
 async::Task<Status> GetKeys::run(LocalRead* here, Response* response) const {
     KVSTORE_CO_TRY_OK(check_key_range(*here, keys));
-    env::ReadLoan* const loan = here->context().loan;
+    Borrowed borrowed{.loan = here->context().loan};
     const bool is_in_memory = co_await here->replica().bring(&keys);
     KVSTORE_CO_TRY_OK(here->shard()->check_not_gone());
     if (is_in_memory) {
@@ -108,10 +120,14 @@ async::Task<Status> GetKeys::run(LocalRead* here, Response* response) const {
             if (lookup != storage::Lookup::kFound) {
                 return lookup;
             }
+            // read_view() knows when only the leader can tell whether a field has expired.
+            if (mvcc::has_expiring_fields(*record)) {
+                return storage::Lookup::kMustWait;
+            }
             KVSTORE_TRY(const bool is_present, here->is_unexpired(*record, now_ms));
             return is_present ? lookup : storage::Lookup::kAbsent;
         };
-        KVSTORE_CO_TRY_OK(copy_records(*this, loan, find, *response));
+        KVSTORE_CO_TRY_OK(copy_records(*this, borrowed, find, *response));
         here->note_seen(here->replica().revision());
     }
     if (!is_in_memory || response->size() < keys.size()) {
@@ -119,7 +135,7 @@ async::Task<Status> GetKeys::run(LocalRead* here, Response* response) const {
             const auto find = [&](ByteView key, mvcc::Record* record) {
                 return records.find(*view, key, *record);
             };
-            return copy_records(*this, loan, find, *response);
+            return copy_records(*this, borrowed, find, *response);
         };
         KVSTORE_CO_TRY_OK(co_await here->read_view(&keys, std::move(read)));
     }
