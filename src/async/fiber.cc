@@ -11,6 +11,10 @@
 #include <sanitizer/asan_interface.h>
 #define KVSTORE_TELLS_STACK_SWITCHES
 #endif
+#if __has_feature(thread_sanitizer)
+#include <sanitizer/tsan_interface.h>
+#define KVSTORE_TELLS_FIBERS
+#endif
 #endif
 
 namespace kvstore::async {
@@ -45,6 +49,31 @@ void forget_frames([[maybe_unused]] StackBounds stack) {
     __asan_unpoison_memory_region(stack.bottom, stack.size);
 #endif
 }
+
+// The thread sanitizer keeps a list of calls for each thread. A fiber needs its own, since it may
+// continue on another thread when its core changes threads.
+class SanitizerFiber {
+public:
+#ifdef KVSTORE_TELLS_FIBERS
+    SanitizerFiber() = default;
+    SanitizerFiber(const SanitizerFiber&) = delete;
+    SanitizerFiber& operator=(const SanitizerFiber&) = delete;
+    ~SanitizerFiber() { __tsan_destroy_fiber(fiber_); }
+
+    void resume(boost::context::fiber& inside) const {
+        void* const caller = __tsan_get_current_fiber();
+        __tsan_switch_to_fiber(fiber_, /*flags=*/0);
+        inside = std::move(inside).resume();
+        __tsan_switch_to_fiber(caller, /*flags=*/0);
+    }
+
+private:
+    void* const fiber_ = __tsan_create_fiber(/*flags=*/0);
+#else
+    // NOLINTNEXTLINE(readability-convert-member-functions-to-static): the other version has state
+    void resume(boost::context::fiber& inside) const { inside = std::move(inside).resume(); }
+#endif
+};
 
 // Makes Boost leave a stack to its owner.
 struct BorrowedStack {
@@ -111,10 +140,11 @@ Task<void> Fiber::run(Callback<void(Fiber& fiber)> work, FiberStacks* stacks) {
         return std::move(context.core);
     };
     boost::context::fiber inside(std::allocator_arg, stack->memory(), BorrowedStack(), body);
+    const SanitizerFiber sanitized;
     for (;;) {
         void* saved = nullptr;
         begin_switch(&saved, stack->bounds());
-        inside = std::move(inside).resume();
+        sanitized.resume(inside);
         end_switch(saved);
         if (!context.awaited) {
             pool.put_back(std::move(stack));
