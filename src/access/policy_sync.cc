@@ -52,8 +52,8 @@ void PolicySync::begin_stop() {
 async::Task<void> PolicySync::stop() {
     begin_stop();
     co_await worker_.stop();
+    co_await env::wait_for_all_cores(&kv_.env());  // publish() posts to them also without security
     if (is_running_) {
-        co_await env::wait_for_all_cores(&kv_.env());
         co_await note_dropped_refusals();
         static_cast<void>(co_await auditor_.anchor());
     }

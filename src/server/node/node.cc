@@ -93,10 +93,12 @@ async::Task<Status> Node::open() {
         worker_.spawn(watch_leaders());
     }
     warn_of_other_replication(config_, kv_->keyspaces().default_keyspace());
-    KVSTORE_CO_TRY(
-        policy_sync_,
-        co_await start_policy_sync(
-            kv_.get(), &access_, &config_, http_listener_->local(), certificates_.get()));
+    KVSTORE_CO_TRY_OK(co_await start_policy_sync(kv_.get(),
+                                                 &access_,
+                                                 &config_,
+                                                 http_listener_->local(),
+                                                 certificates_.get(),
+                                                 &policy_sync_));
     if (secures_at_start(config_) || !config_.resp_password.empty()) {
         door_.set_doing("enabling security, which needs every member");
         KVSTORE_CO_TRY(drawn_password_,

@@ -219,12 +219,12 @@ async::Task<Status> store_resp_password(env::Env* env,
 
 }  // namespace
 
-async::Task<Result<std::unique_ptr<access::PolicySync>>> start_policy_sync(
-    kv::Kv* kv,
-    const access::AccessByCore* cores,
-    const NodeOptions* config,
-    env::Address http,
-    security::CertificateOffice* certificates) {
+async::Task<Status> start_policy_sync(kv::Kv* kv,
+                                      const access::AccessByCore* cores,
+                                      const NodeOptions* config,
+                                      env::Address http,
+                                      security::CertificateOffice* certificates,
+                                      std::unique_ptr<access::PolicySync>* started) {
     Result<security::Policy> saved = co_await security::read_policy_file(&kv->env().disk);
     if (!saved.ok()) {
         co_return Status(saved.status().code(),
@@ -252,16 +252,9 @@ async::Task<Result<std::unique_ptr<access::PolicySync>>> start_policy_sync(
     options.may_require = [env = &kv->env(), certificates] {
         return check_links_have_tls(env, certificates);
     };
-    auto policy_sync = std::make_unique<access::PolicySync>(*kv, *cores, std::move(options));
-    co_await policy_sync->start();
-    const Status checked =
-        policy_sync->is_secured() ? Status() : check_may_be_open(*config, has_lost_rules);
-    if (!checked.ok()) {
-        policy_sync->begin_stop();
-        co_await policy_sync->stop();
-        co_return checked;
-    }
-    co_return policy_sync;
+    *started = std::make_unique<access::PolicySync>(*kv, *cores, std::move(options));
+    co_await (*started)->start();
+    co_return (*started)->is_secured() ? Status() : check_may_be_open(*config, has_lost_rules);
 }
 
 async::Task<Result<std::string>> bootstrap_security(kv::Kv* kv,

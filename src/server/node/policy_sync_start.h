@@ -14,12 +14,13 @@ namespace kvstore::server {
 // `cores`, `config` and `certificates` outlive the PolicySync. `http` is where the node listens.
 // Errors: kCorruption: the saved rules are damaged or gone, so that the node might open; kIoError.
 //         kInvalidArgument: an invited node has public addresses, and logins are not required.
-async::Task<Result<std::unique_ptr<access::PolicySync>>> start_policy_sync(
-    kv::Kv* kv,
-    const access::AccessByCore* cores,
-    const NodeOptions* config,
-    env::Address http,
-    security::CertificateOffice* certificates);
+// `*started` may be set also after an error. The caller stops it, and keeps it until `kv` has stopped.
+async::Task<Status> start_policy_sync(kv::Kv* kv,
+                                      const access::AccessByCore* cores,
+                                      const NodeOptions* config,
+                                      env::Address http,
+                                      security::CertificateOffice* certificates,
+                                      std::unique_ptr<access::PolicySync>* started);
 
 // Applies `security.bootstrap` and `resp.password_file`, before this node serves its first client.
 // Both take a cluster from any stage to required logins. The first user gets `first_password`, or
