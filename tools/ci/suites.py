@@ -153,7 +153,7 @@ LONG_TESTS = {
 # The modules whose unit tests start threads, with a pattern where only some do. All other tests run on the
 # simulator's one thread, so the thread sanitizer sees their code through real servers on several cores.
 TSAN_MODULES = {"async": None, "metrics": None, "posix": None, "storage": "RowReader.*"}
-TSAN_SCRIPTS = ("test_cores", "test_redis_reads", "test_concurrent_gets")
+TSAN_SCRIPTS = ("test_cores", "test_redis_reads", "test_concurrent_gets", "test_security", "test_backup_restore")
 # As many modules as fit into the gate's time, with a pattern where not all tests do.
 CORE_ASAN_MODULES: dict[str, str | None] = {
     **dict.fromkeys(["base", "async", "raft", "quorum", "txn", "wire", "rpc", "mvcc"]),

@@ -64,15 +64,16 @@ void Loader::take(const mvcc::PackedRow& row, const ErasedKeys& erased) {
     ++batch_rows_;
     key_count_ += is_page ? 0U : 1U;
     has_collections_ = has_collections_ || record.kind != mvcc::ValueKind::kString;
-    if (constexpr Level kNeeded{4}; failure_.ok() && kv_.level() < kNeeded &&
-                                    mvcc::pages_id_of(record) != 0 &&
-                                    collection::header_of_level_3(record.value) != record.value) {
-        failure_ = check_feature({.name = "restoring these large collections", .level = kNeeded},
-                                 kv_.level());
-    }
+    has_level_4_header_ =
+        has_level_4_header_ || (mvcc::pages_id_of(record) != 0 &&
+                                collection::header_of_level_3(record.value) != record.value);
 }
 
 Status Loader::check_level() const {
+    if (has_level_4_header_) {
+        KVSTORE_TRY_OK(check_feature(
+            {.name = "restoring these large collections", .level = Level{4}}, kv_.level()));
+    }
     if (!has_collections_) {
         return {};
     }

@@ -31,7 +31,7 @@ public:
     async::Task<Status> fill(Merge* merge);
 
 private:
-    // Runs off the core.
+    // Runs off the core while earlier commands complete, so it must not use `failure_`.
     void take(const mvcc::PackedRow& row, const ErasedKeys& erased);
     [[nodiscard]] Status check_level() const;
     async::Task<Status> send_all(Merge* merge);
@@ -55,6 +55,7 @@ private:
     std::uint64_t key_count_ = 0;    // without pages
     std::uint64_t cache_bytes_ = 0;  // without index entries
     bool has_collections_ = false;
+    bool has_level_4_header_ = false;
     async::Semaphore sending_;
     std::multiset<std::uint64_t> unsent_steps_;  // of the merge, once for each command under way
     Status failure_;
