@@ -79,7 +79,8 @@ protected:
     }
     void serve_to_the_end(bool runs) {
         world_.block_on(host_, serve(runs));
-        world_.run_until([this] { return !events_.empty() && events_.back().ends_with("destroyed"); });
+        world_.run_until(
+            [this] { return !events_.empty() && events_.back().ends_with("destroyed"); });
     }
 
     std::vector<std::string> events_;
@@ -91,9 +92,21 @@ TEST_F(RemoteFeedTest, TheFeedAndTheOutletEachStayOnTheirCore) {
     serve_to_the_end(/*runs=*/true);
 
     EXPECT_THAT(events_,
-                ElementsAre("1: run", "0: hold 3", "0: piece a", "0: write b", "0: wait", "1: has room",
-                            "0: nudge", "0: pause", "1: gone", "0: read", "1: message", "0: stop",
-                            "0: write last", "0: ended", "1: destroyed"));
+                ElementsAre("1: run",
+                            "0: hold 3",
+                            "0: piece a",
+                            "0: write b",
+                            "0: wait",
+                            "1: has room",
+                            "0: nudge",
+                            "0: pause",
+                            "1: gone",
+                            "0: read",
+                            "1: message",
+                            "0: stop",
+                            "0: write last",
+                            "0: ended",
+                            "1: destroyed"));
 }
 
 TEST_F(RemoteFeedTest, AFeedThatNeverRunsIsDestroyedOnItsCore) {

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/callback.h"
+#include "base/containers/id_map.h"
 #include "base/id.h"
-#include "base/id_map.h"
 #include "env/cores.h"
 
 namespace kvstore::replication {

@@ -10,8 +10,8 @@
 
 #include "base/bytes.h"
 #include "base/coding.h"
+#include "base/containers/id_map.h"
 #include "base/id.h"
-#include "base/id_map.h"
 #include "env/core_link.h"
 #include "replication/calls.h"
 #include "replication/group.h"

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "base/id_map.h"
+#include "base/containers/id_map.h"
 #include "env/worker.h"
 #include "replication/fenced_replicas.h"
 #include "replication/host/child_shards.h"

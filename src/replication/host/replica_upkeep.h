@@ -6,7 +6,7 @@
 #include <memory>
 #include <vector>
 
-#include "base/id_map.h"
+#include "base/containers/id_map.h"
 #include "cluster/idle_pace.h"
 #include "replication/host.h"
 #include "replication/strong/maintenance.h"

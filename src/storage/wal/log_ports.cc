@@ -7,7 +7,7 @@
 #include "async/scheduler.h"
 #include "base/assert.h"
 #include "base/atomic.h"
-#include "base/id_map.h"
+#include "base/containers/id_map.h"
 #include "env/on_core.h"
 #include "storage/planted_bugs.h"
 #include "storage/wal/internal/log.h"
