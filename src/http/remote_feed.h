@@ -9,8 +9,8 @@
 namespace kvstore::http {
 
 // Returns: a feed for the core of `env`. It runs `feed` on `owner`, and also destroys it there.
-//          What `feed` writes is copied, and each of its waits visits the connection's core.
-// Requires: nobody else holds `feed`, and its const functions may be called on any core.
+//          What `feed` writes is copied, and each of its waits runs on the connection's core.
+// Requires: `feed` is the only reference to the feed, whose const functions are thread-safe.
 [[nodiscard]] std::shared_ptr<Feed> make_remote_feed(env::Env& env,
                                                      env::CoreId owner,
                                                      std::shared_ptr<Feed> feed);
