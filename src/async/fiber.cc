@@ -6,6 +6,8 @@
 #include <boost/context/fiber.hpp>
 #include <boost/context/protected_fixedsize_stack.hpp>
 
+#include "async/scheduler.h"
+
 #if defined(__has_feature)
 #if __has_feature(address_sanitizer)
 #include <sanitizer/asan_interface.h>
@@ -126,9 +128,10 @@ struct Fiber::Context {
     std::optional<Task<void>> awaited;
 };
 
-Task<void> Fiber::run(Callback<void(Fiber& fiber)> work, FiberStacks* stacks) {
+Task<void> Fiber::run(Callback<void(Fiber& fiber)> work) {
     FiberStacks own;
-    FiberStacks& pool = stacks != nullptr ? *stacks : own;
+    Scheduler* const scheduler = Scheduler::current();
+    FiberStacks& pool = scheduler != nullptr ? scheduler->fiber_stacks() : own;
     std::unique_ptr<FiberStacks::Stack> stack = pool.take();
     Context context;
     const auto body = [&context, &work](boost::context::fiber&& core) {

@@ -17,7 +17,7 @@ namespace kvstore::async {
 // Keeps the stacks of a few fibers that have ended. A new stack costs three system calls, and a page
 // fault for each page that is used.
 //
-// Lifetime  Outlives the work of its fibers.
+// Lifetime  Owned by a Scheduler.
 // Runs on   One core.
 class FiberStacks {
 public:
@@ -42,9 +42,8 @@ private:
 // Runs on   The core that awaits run().
 class Fiber {
 public:
-    // Callers that run a fiber for each request should pass `stacks`.
     // Suspends: whenever `work` awaits, until it has returned.
-    static Task<void> run(Callback<void(Fiber& fiber)> work, FiberStacks* stacks = nullptr);
+    static Task<void> run(Callback<void(Fiber& fiber)> work);
 
     // Returns when `task` has ended. The task itself runs on the core's stack.
     void await(Task<void> task);

@@ -93,18 +93,20 @@ TEST_F(Fibers, OneCanAwaitAnother) {
 }
 
 TEST_F(Fibers, AStackIsReusedOnlyAfterItsFiberHasEnded) {
-    FiberStacks stacks;
     std::vector<const void*> frames;
     const auto note_frame = [&](Fiber& fiber) {
         frames.push_back(__builtin_frame_address(0));
         fiber.await(wait_a_turn(&scheduler_));
     };
+    const auto start_in_turn = [&] {
+        scheduler_.post([&] { spawn(Fiber::run(note_frame)); });
+    };
 
-    spawn(Fiber::run(note_frame, &stacks));
+    start_in_turn();
     run();
     spawn(Fiber::run(note_frame));  // would get the same addresses if the first stack were freed
-    spawn(Fiber::run(note_frame, &stacks));
-    spawn(Fiber::run(note_frame, &stacks));
+    start_in_turn();
+    start_in_turn();
     run();
 
     EXPECT_EQ(frames.at(2), frames.at(0));

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "async/fiber.h"
 #include "base/assert.h"
 
 namespace kvstore::async {
@@ -26,7 +27,8 @@ TurnEndHook::~TurnEndHook() {
     }
 }
 
-Scheduler::Scheduler(Callback<void()> wake) : wake_(std::move(wake)) {}
+Scheduler::Scheduler(Callback<void()> wake)
+    : wake_(std::move(wake)), fiber_stacks_(std::make_unique<FiberStacks>()) {}
 
 Scheduler::~Scheduler() {
     take_remote_work();

@@ -10,11 +10,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <vector>
 
 #include "base/callback.h"
 
 namespace kvstore::async {
+
+class FiberStacks;
 
 // What runs once at the end of a turn, however often it was asked for within it.
 //
@@ -97,6 +100,8 @@ public:
     // How many long computations share the time of a turn. They count themselves.
     [[nodiscard]] std::size_t& long_work_count() { return long_work_count_; }
 
+    [[nodiscard]] FiberStacks& fiber_stacks() { return *fiber_stacks_; }
+
     // Bounds one turn, so that sockets and timers are never starved by work that makes more work.
     static constexpr std::size_t kTurnWorkMax = 4096;
 
@@ -126,6 +131,7 @@ private:
     std::atomic<RemoteWork*> remote_{nullptr};
     Callback<void()> wake_;
     std::size_t long_work_count_ = 0;
+    std::unique_ptr<FiberStacks> fiber_stacks_;
 };
 
 }  // namespace kvstore::async

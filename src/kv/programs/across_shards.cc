@@ -55,16 +55,11 @@ mvcc::RecordedRanges recorded_ranges_of(const cluster::ClusterView& view,
 // Retries until a program completes or the batch is split up. Each attempt selects the batch again.
 class RunAcross {
 public:
-    RunAcross(ShardClient& reader,
-              Writes& writes,
-              CrossShardQueue& queue,
-              ContendedKeys& contended,
-              async::FiberStacks& stacks)
+    RunAcross(ShardClient& reader, Writes& writes, CrossShardQueue& queue, ContendedKeys& contended)
         : reader_(reader),
           writes_(writes),
           queue_(queue),
           contended_(contended),
-          stacks_(stacks),
           keyspace_(queue.programs.front()->keyspace),
           context_{.session = std::make_shared<SessionToken>(),
                    .trace = queue.programs.front()->call->program_trace},
@@ -235,7 +230,7 @@ private:
             source.wait_on(fiber);
             allowed = run_programs(source, workspace, replies);
         };
-        co_await async::Fiber::run(std::move(work), &stacks_);
+        co_await async::Fiber::run(std::move(work));
         KVSTORE_CO_TRY_OK(source.failure());
         if (workspace.is_cancelled() && !source.has_passed_step_limit()) {
             co_await delete_staged_pages();
@@ -426,7 +421,6 @@ private:
     Writes& writes_;
     CrossShardQueue& queue_;
     ContendedKeys& contended_;
-    async::FiberStacks& stacks_;
     const KeyspaceHandle keyspace_;
     const CallContext context_;
     std::size_t size_ = 0;     // of the batch
@@ -445,10 +439,9 @@ private:
 async::Task<void> run_across_shards(ShardClient* reader,
                                     Writes* writes,
                                     CrossShardQueue* queue,
-                                    ContendedKeys* contended,
-                                    async::FiberStacks* stacks) {
+                                    ContendedKeys* contended) {
     while (!queue->programs.empty()) {
-        RunAcross across(*reader, *writes, *queue, *contended, *stacks);
+        RunAcross across(*reader, *writes, *queue, *contended);
         co_await across.run();
     }
 }

@@ -7,7 +7,6 @@
 #include <deque>
 #include <vector>
 
-#include "async/fiber.h"
 #include "async/sync.h"
 #include "kv/programs/contention.h"
 #include "kv/programs/programs.h"
@@ -41,7 +40,6 @@ struct CrossShardQueue {
 async::Task<void> run_across_shards(ShardClient* reader,
                                     Writes* writes,
                                     CrossShardQueue* queue,
-                                    ContendedKeys* contended,
-                                    async::FiberStacks* stacks);
+                                    ContendedKeys* contended);
 
 }  // namespace kvstore::kv

@@ -46,7 +46,6 @@ private:
     // the queue of its first waiting program.
     boost::unordered_flat_map<std::uint64_t, Use> uses_;
     ContendedKeys contended_;
-    async::FiberStacks stacks_;
 };
 
 }  // namespace kvstore::kv

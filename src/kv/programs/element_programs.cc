@@ -66,8 +66,7 @@ async::Task<Status> run_local(ShardClient* reader,
                          .reply = async::OneShot<Result<Bytes>>(reader->core().env().scheduler)};
     CrossShardQueue queue{.programs = {&queued}};
     ContendedKeys contended;
-    async::FiberStacks stacks;
-    co_await run_across_shards(reader, writes, &queue, &contended, &stacks);
+    co_await run_across_shards(reader, writes, &queue, &contended);
     const Result<Bytes> reply = co_await queued.reply;
     co_return reply.status();
 }
