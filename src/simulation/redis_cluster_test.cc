@@ -182,7 +182,11 @@ TEST_F(RedisCluster, APipelineOfReadsWaitsForOneBarrier) {
 TEST_F(RedisCluster, WithoutAMajorityAMultiOfReadsFailsAsSoonAsARead) {
     ask(*connect(leader()), "HSET h f v;", 1);
     for (const bool is_leader : {true, false}) {
-        for (const std::string read : {"GET a;", "HGET h f;", "GET a;HGET h f;"}) {
+        for (const std::string read : {"GET a;",
+                                       "HGET h f;",
+                                       "GET a;HGET h f;",
+                                       "PING;GET a;TIME;",
+                                       "EVAL_RO return(1) 1 a;"}) {
             SCOPED_TRACE(read + (is_leader ? " on the leader" : " on a follower"));
             const Member& lonely = is_leader ? leader() : follower();
             const auto client = connect(lonely);

@@ -18,7 +18,12 @@ constexpr Duration kSlowTransactionTime = std::chrono::milliseconds(100);
 // Whether it can go on without its client, and still has no effect.
 bool is_watched(const Slot* slot) {
     const auto reads = [](const TransactionStep& step) {
-        return step.spec->kind == CommandKind::kRead;
+        const CommandSpec& spec = *step.spec;
+        // Such as PING and TIME.
+        const bool only_replies = spec.kind == CommandKind::kInstant &&
+                                  spec.in_program != nullptr && !spec.has(kFlagSelects) &&
+                                  spec.permission != Permission::kPublish;
+        return spec.kind == CommandKind::kRead || spec.has(kFlagReadonly) || only_replies;
     };
     return slot != nullptr && slot->state == Slot::State::kPending && !slot->is_silent &&
            slot->transaction != nullptr && std::ranges::all_of(slot->transaction->steps(), reads);
