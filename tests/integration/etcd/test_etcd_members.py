@@ -37,6 +37,24 @@ class Members(EtcdTestCase):
         self.assert_probes(nodes[4], READINESS, 503)
         self.assert_probes(nodes[4], LIVENESS, 200)
 
+    def test_a_header_has_the_term_of_a_new_leader_at_once(self):
+        nodes = self.cluster(3)
+        self.etcd(nodes[0]).Put(key=b"a")
+        wait_settled(*nodes)
+        before = self.etcd(nodes[0]).Status()
+        *followers, leader = sorted(nodes, key=lambda node: self.etcd(node).Status().header.member_id == before.leader)
+        client, other = (self.etcd(node) for node in followers)
+
+        def has_new_leader():
+            client.Range(key=b"a", serializable=True)
+            return other.Status().raftTerm > before.raftTerm
+
+        leader.kill()
+        self.eventually(has_new_leader)
+        client.Put(key=b"b")
+
+        self.assertGreater(client.Put(key=b"c").header.raft_term, before.raftTerm)
+
     def test_nodes_beyond_a_chosen_factor_are_learners_and_report_the_outage(self):
         nodes = self.cluster(3, "--replication-factor", "1")
         voters = self.etcd(nodes[0]).voters()

@@ -53,6 +53,7 @@ bool Call::try_begin(Need need) {
     const Shared::Seen& seen = shared_.seen;
     return keyspace_ != nullptr && seen.shard == shard() && seen.revision != Revision() &&
            env().clock.now() < seen.refresh_at &&
+           seen.leader == keyspace_->group().known_leader() &&
            (!access().is_guarded() ||
             shared_.keyspace.is_admitted(context(), keyspace_->info().name));
 }
@@ -75,6 +76,7 @@ async::Task<Status> Call::begin(Need need) {
         seen = {.shard = shard(), .cluster_id = cluster_id()};
     }
     seen.refresh_at = env().clock.now() + kTermRefreshInterval;
+    seen.leader = keyspace_->group().known_leader();
     KVSTORE_CO_TRY(const kv::ReplicaStatus status,
                    co_await load_status(kv::Consistency::kEventual));
     // etcd starts at revision 1, and always serves a watch from its newest revision. That has no

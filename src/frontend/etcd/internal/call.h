@@ -29,7 +29,9 @@ struct Shared {
         std::uint64_t cluster_id = 0;
         Revision revision{};
         Term term{};
+        // The term is loaded again at that time, or when the leader changes.
         MonotonicTime refresh_at{};
+        NodeId leader{};
     };
 
     Shared(access::Access& core_access,
