@@ -36,6 +36,7 @@ public:
             case Kind::kMissingSince:
             case Kind::kAbsentOrValueNot: of_key(kRead, key); return;
             case Kind::kFingerprint:
+            case Kind::kBeforeDate:
             case Kind::kShardRevision: break;
             case Kind::kRange: of_range(kRead, key, condition.value); return;
         }

@@ -93,7 +93,9 @@ bool Table::erase(ByteView name) {
         if (is_hidden(name) || !elements_.find(name)) {
             return false;
         }
+        const std::uint64_t renewed_ms = first_renewed_ms_;
         replace_deadline(name, 0);
+        first_renewed_ms_ = renewed_ms;
     }
     return erase_element(name);
 }
@@ -176,6 +178,9 @@ void Table::set_deadline(ByteView name, std::uint64_t deadline_ms) {
 bool Table::replace_deadline(ByteView name, std::uint64_t deadline_ms) {
     visible_before_.clear();
     const std::uint64_t old_ms = stored_deadline(name);
+    if (old_ms > now_ms_ && (deadline_ms == 0 || deadline_ms > old_ms)) {
+        first_renewed_ms_ = first_renewed_ms_ == 0 ? old_ms : std::min(first_renewed_ms_, old_ms);
+    }
     if (old_ms != deadline_ms) {
         OrderedTree by_deadline(tree(kByDeadline));
         HashedTree by_name(tree(kDeadlineByName));

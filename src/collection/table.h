@@ -66,6 +66,8 @@ public:
     }
     // Requires: find() finds the element; as put().
     void set_deadline(ByteView name, std::uint64_t deadline_ms);
+    // The earliest deadline that put() or set_deadline() has postponed or removed; 0: none.
+    [[nodiscard]] std::uint64_t first_renewed_ms() const { return first_renewed_ms_; }
     // Erases hidden elements, the earliest first. Returns: how many.
     std::uint64_t erase_due(std::uint64_t count_max);
 
@@ -95,6 +97,7 @@ private:
     HashedTree elements_;
     std::uint64_t now_ms_ = 0;
     std::uint64_t next_deadline_ms_ = 0;  // the earliest
+    std::uint64_t first_renewed_ms_ = 0;
     std::array<char, kDeadlineBytes> next_deadline_bytes_{};
     // For each hidden element, in their order, the number of visible ones before it. Empty: unknown.
     std::vector<std::uint64_t> visible_before_;

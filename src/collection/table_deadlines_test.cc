@@ -101,6 +101,22 @@ testing::Stored<Table> table_with_deadlines(std::uint64_t count, NodeSizes sizes
     return stored;
 }
 
+TEST(TableDeadlines, OnlyALongerLifeOfAVisibleFieldIsARenewal) {
+    table_with_deadlines(9, {}).change([](Table& table) {
+        table.hide_due(1);
+        table.put("1", "was hidden");
+        table.erase("2");
+        table.put("3", "same deadline", 3);
+        table.set_deadline("5", 4);
+        EXPECT_EQ(table.first_renewed_ms(), 0U);
+
+        table.set_deadline("8", 20);
+        table.put("7", "no deadline");
+        table.set_deadline("9", 0);
+        EXPECT_EQ(table.first_renewed_ms(), 7U);
+    });
+}
+
 TEST(TableDeadlines, AgreeWithAMapWhileTimePasses) {
     for (std::uint64_t seed = testing::first_seed(); seed < testing::first_seed() + 9; ++seed) {
         SCOPED_TRACE("KVSTORE_SEED=" + std::to_string(seed));

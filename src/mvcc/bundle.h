@@ -68,7 +68,7 @@ public:
 
     [[nodiscard]] std::size_t size() const { return static_cast<std::size_t>(end_ - begin_); }
     [[nodiscard]] std::size_t count() const { return count_; }
-    // Requires: count() is from 1 to 65,535.
+    // More commands may be added afterwards. Requires: count() is from 1 to 65,535.
     ByteView finish();
 
 private:

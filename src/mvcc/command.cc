@@ -222,6 +222,8 @@ Level level_of(const Command& command) noexcept {
     for (const KeyCondition& test : command.conditions) {
         if (test.condition.kind == ConditionKind::kMissingSince) {
             level = std::max(level, kWatchMissingLevel);
+        } else if (test.condition.kind == ConditionKind::kBeforeDate) {
+            level = std::max(level, kBeforeDateLevel);
         }
     }
     for (const std::vector<Operation>* operations :
@@ -273,6 +275,12 @@ Status decode_command(ByteView encoded, Command& command) {
 Level encoded_level(ByteView encoded) noexcept {
     const Level level(Decoder(without_cost_limit(encoded)).fixed<std::uint8_t>());
     return find_cost_limit(encoded) ? std::max(level, kCostLimitLevel) : level;
+}
+
+Version encoded_stamp(ByteView encoded) noexcept {
+    Decoder decoder(without_cost_limit(encoded));
+    (void)decoder.fixed<std::uint8_t>();
+    return Version(decoder.fixed<std::uint64_t>());
 }
 
 bool is_prepare(ByteView encoded) {

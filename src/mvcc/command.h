@@ -62,9 +62,12 @@ enum class ConditionKind : std::uint8_t {
     // Of level 4, for a command: a kWatchMissing found the key missing at `revision` or earlier, and
     // it was not created since.
     kMissingSince = 14,
+    // Of level 4, for a command: the date of its stamp is before `revision`, in milliseconds.
+    kBeforeDate = 15,
 };
 
 inline constexpr Level kWatchMissingLevel{4};
+inline constexpr Level kBeforeDateLevel{4};
 
 struct Condition {
     ConditionKind kind = ConditionKind::kNone;
@@ -215,6 +218,8 @@ Status decode_command(ByteView encoded, Command& command);
 
 // The level that a command needs, also one that this program cannot read. Other bytes: any.
 [[nodiscard]] Level encoded_level(ByteView encoded) noexcept;
+// Of a command that is no bundle. Other bytes: any.
+[[nodiscard]] Version encoded_stamp(ByteView encoded) noexcept;
 
 // Whether it is a prepare. False for bytes that are no command.
 [[nodiscard]] bool is_prepare(ByteView encoded);

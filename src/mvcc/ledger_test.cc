@@ -453,11 +453,32 @@ TEST_F(LedgerRequests, NodeRequestsAndWatchedKeysNeedLevel4) {
          {Command{.control = Control{.request = make_node_request(Level(4), 0, 1)}},
           Command{.control = with_sender},
           Command{.operations = {{.kind = kWatchMissing}}},
-          Command{.conditions = {{.condition = {.kind = ConditionKind::kMissingSince}}}}}) {
+          Command{.conditions = {{.condition = {.kind = ConditionKind::kMissingSince}}}},
+          Command{.conditions = {{.condition = {.kind = ConditionKind::kBeforeDate}}}}}) {
         EXPECT_EQ(run(command).refusal.code(), Code::kUnimplemented);
     }
     EXPECT_TRUE(increment(make_node_request(Level(3), now_ms(), 1)).refusal.ok());
     EXPECT_TRUE(ledger().node_requests.empty());
+}
+
+TEST_F(LedgerRequests, ADateConditionHoldsUntilThatDateAndLimitsAPreparedPart) {
+    run_one({.kind = kRaiseLevel, .delta = kBeforeDateLevel.value()});
+    const std::uint64_t date_ms = now_ms() + 10;
+    const Condition test{.kind = ConditionKind::kBeforeDate, .revision = Revision(date_ms)};
+    const Command check{.conditions = {{.key = "k", .condition = test}}};
+    Command prepare = check;
+    prepare.control = {.step = Step::kPrepare,
+                       .id = {.coordinator = 1, .number = 1},
+                       .deciding = ShardId(9),
+                       .timeout_ms = 1000};
+
+    set_now_ms(date_ms - 1);
+    EXPECT_TRUE(run(prepare).command.conditions_held);
+    ASSERT_NE(ledger().parts.find(prepare.control->id), nullptr);
+    EXPECT_EQ(ledger().parts.find(prepare.control->id)->head.lapses_ms, date_ms);
+
+    set_now_ms(date_ms);
+    EXPECT_FALSE(run(check).command.conditions_held);
 }
 
 class LedgerMissingKeys : public LedgerRequests {

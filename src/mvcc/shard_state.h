@@ -33,7 +33,7 @@ struct ShardState {
     std::uint64_t expiring_key_count = 0;
     std::uint64_t history_ms = 0;  // kClosingHistoryMs: closed
     // How far the shard's time, which is that of its stamps, is ahead of the wall clock, as its
-    // leader said last. Decides nothing here: it is for leaders and readers.
+    // leader said last.
     std::int64_t clock_ahead_ms = 0;
     // Sum modulo 2^64 of the hashes of all (key, record) in kCurrent: order-free, so it can roll.
     std::uint64_t digest = 0;
@@ -49,6 +49,9 @@ struct ShardState {
     [[nodiscard]] std::uint64_t record_count() const { return key_count + hidden.count; }
     [[nodiscard]] bool has_expiring_records() const {
         return expiring_key_count + hidden.expiring_count > 0;
+    }
+    [[nodiscard]] std::uint64_t time_of_date(std::uint64_t date_ms) const {
+        return date_ms + static_cast<std::uint64_t>(clock_ahead_ms);
     }
     // The number that replicas compare.
     [[nodiscard]] std::uint64_t whole_digest() const { return digest + ledger_digest; }

@@ -61,6 +61,16 @@ public:
     // find() shows no older state.
     [[nodiscard]] virtual Index readable_index() const { return {}; }
 
+    // The stamp of the first write to `key` that is stamped before `before_ms`, and not applied yet.
+    // It may renew what has expired since. Only the shard's core on the leader knows all of them.
+    [[nodiscard]] virtual std::optional<std::uint64_t> find_pending_write(
+        ByteView /*key*/, std::uint64_t /*before_ms*/) {
+        return std::nullopt;
+    }
+    // Whether the caller is inside the outcome of a command. A read there must not wait for a
+    // pending write, which may be a later one of its pipeline. It takes effect before that write.
+    [[nodiscard]] virtual bool is_in_outcome() const { return false; }
+
     // Announces a find() of `key`, so that memory can fetch the record meanwhile.
     virtual void hint(ByteView key) = 0;
     // As mvcc::Shard::find(). Answers kMustWait also when the replica is closing or gone.

@@ -335,7 +335,8 @@ std::size_t BatchReader::count_unchanged(const Part& part,
 
 // Returns: false if only a new read can tell whether the record has expired. One that expired after
 // the round began may have been renewed on the leader, or may have been reported as gone.
-bool BatchReader::apply_expiry(Part& part, std::optional<mvcc::Record>& record, Moment moment) {
+bool BatchReader::apply_expiry(Part& part, std::size_t at, Moment moment) {
+    std::optional<mvcc::Record>& record = records_[at];
     replication::Group& group = part.shard->group();
     // Another core's replica returns no expired record.
     if (!part.shard->is_far() && part.now_ms == 0) {
@@ -349,13 +350,18 @@ bool BatchReader::apply_expiry(Part& part, std::optional<mvcc::Record>& record, 
             }
         }
     }
-    if (part.freshness != Freshness::kCurrent && !part.shard->is_far() &&
-        record->has_expired(part.now_ms + kClockMarginMs) &&
-        expiry_doubt(core_, *context_, *part.shard, part.expired_ms).covers(*record)) {
+    bool is_in_doubt = false;
+    if (!part.shard->is_far() && record->has_expired(part.now_ms + kClockMarginMs)) {
+        const ExpiryDoubt doubt = expiry_doubt(core_, *context_, *part.shard, part.expired_ms);
+        is_in_doubt = doubt.covers(*record) &&
+                      (!doubt.is_on_leader ||
+                       group.find_pending_write(keys_[next_key_ + at], record->expires_at_ms));
+    }
+    if (is_in_doubt && (part.freshness != Freshness::kCurrent || !group.is_in_outcome())) {
         record.reset();
         return false;
     }
-    if (!record->has_expired(part.now_ms)) {
+    if (is_in_doubt || !record->has_expired(part.now_ms)) {
         replication::show_end(*record, group);
         return true;
     }
@@ -410,9 +416,10 @@ void BatchReader::note_revision(Part& part, Revision revision) {
         found = count_unchanged(part, begin, found, part.before_lookup);
     }
     for (std::optional<mvcc::Record>& record : std::span(records, found)) {
-        if (record && record->expires_at_ms != 0 && !apply_expiry(part, record, moment))
+        const auto at = static_cast<std::size_t>(&record - records);
+        if (record && record->expires_at_ms != 0 && !apply_expiry(part, begin + at, moment))
             [[unlikely]] {
-            found = static_cast<std::size_t>(&record - records);
+            found = at;
             break;
         }
     }

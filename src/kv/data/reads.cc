@@ -128,14 +128,21 @@ storage::Lookup Reads::find(Keyspace& keyspace, ByteView key, mvcc::Record* reco
     if (!group.can_read_now()) {
         return storage::Lookup::kMustWait;
     }
-    // Reading the clock costs more than a second look, and most records have no end.
-    storage::Lookup found = group.find(key, /*now_ms=*/0, record);
-    if (found == storage::Lookup::kFound && record->expires_at_ms != 0) {
-        found = group.find(key, group.now_ms(), record);
+    // Most records do not expire, and then need no clock. Another core returns no expired record.
+    const storage::Lookup found = group.find(key, /*now_ms=*/0, record);
+    if (found != storage::Lookup::kFound || record->expires_at_ms == 0) {
+        return found;
     }
-    if (found == storage::Lookup::kFound) {
-        replication::show_end(*record, group);
+    if (!group.far_core() && record->has_expired(group.now_ms())) {
+        if (!group.find_pending_write(key, record->expires_at_ms)) {
+            *record = {};
+            return storage::Lookup::kAbsent;
+        }
+        if (!group.is_in_outcome()) {
+            return storage::Lookup::kMustWait;
+        }
     }
+    replication::show_end(*record, group);
     return found;
 }
 

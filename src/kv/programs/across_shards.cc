@@ -9,6 +9,7 @@
 #include "async/fiber.h"
 #include "kv/programs/fetching_source.h"
 #include "kv/programs/past_collection.h"
+#include "kv/programs/program_clock.h"
 #include "kv/shard/internal/read_lock.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/types/keyspace_record.h"
@@ -63,11 +64,15 @@ public:
           keyspace_(queue.programs.front()->keyspace),
           context_{.session = std::make_shared<SessionToken>(),
                    .trace = queue.programs.front()->call->program_trace},
-          retry_(reader.proposer(), context_.deadline) {}
+          retry_(reader.proposer(), context_.deadline),
+          clock_(reader.core(), writes) {}
 
     async::Task<void> run() {
         for (;;) {
             Status why = co_await attempt();
+            if (std::exchange(needs_exact_time_, false)) {
+                continue;
+            }
             if (why.ok()) {
                 co_return;
             }
@@ -211,8 +216,9 @@ private:
         // No commit validates the reads behind a table's refusal.
         source.confirms_each_read = retry_.count() >= kTriesWithoutReadLock ||
                                     (source.tables() != nullptr && !source.tables()->all.empty());
+        KVSTORE_CO_TRY(const auto leaders_ms, co_await clock_.ask_leaders(&context_, keyspace_));
         KVSTORE_CO_TRY_OK(co_await source.fetch(&keys_));
-        source.now_ms = reader_.core().now_ms();
+        source.now_ms = leaders_ms.value_or(reader_.core().now_ms());
         source.are_watched_keys_missing = are_watched_keys_missing_;
         const mvcc::RecordedRanges recorded =
             recorded_ranges_of(*reader_.core().view(), *keyspace_);
@@ -245,8 +251,12 @@ private:
             queue_.programs.front()->runs_alone = true;  // or the next one could stop it again
             co_return Status();
         }
-        KVSTORE_CO_TRY_OK(allowed);
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
+        needs_exact_time_ = !clock_.was_exact_for(source, *keyspace_);
+        if (needs_exact_time_) {
+            co_return Status();
+        }
+        KVSTORE_CO_TRY_OK(allowed);
         keys_ = workspace.read_keys();
         has_listed_ = source.has_listed();
 
@@ -428,10 +438,12 @@ private:
     bool is_shared_ = false;   // the last attempt was for several programs, even if one ran
     Markers markers_;          // of this attempt's stages, whose pages are deleted when it ends
     bool has_listed_ = false;
+    bool needs_exact_time_ = false;         // the last attempt has ended for that reason
     bool has_advisory_lock_ = false;        // in the last attempt, if it could
     bool are_watched_keys_missing_ = true;  // as far as is known
     std::uint64_t layout_ = 0;              // of the keyspace, when the last attempt began
     TransactionRetry retry_;
+    ProgramClock clock_;
 };
 
 }  // namespace

@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "async/all_of.h"
+#include "collection/header.h"
 #include "kv/shard/key_requests.h"
 #include "mvcc/page_key.h"
+#include "mvcc/table/row_reader.h"
 #include "replication/replica/expiry_times.h"
 
 namespace kvstore::kv {
@@ -46,6 +48,22 @@ async::Task<Status> FetchingSource::fetch(const std::vector<Bytes>* keys) {
 std::size_t FetchingSource::bytes_max() const {
     return std::min(reader_.core().own_host().thresholds().command_bytes_max,
                     mvcc::Workspace::kBytesMax);
+}
+
+std::vector<ByteView> FetchingSource::find_hashes_due_by(std::uint64_t date_ms) const {
+    std::vector<ByteView> keys;
+    for (const auto& [key, found] : records_) {
+        if (!found) {
+            continue;
+        }
+        mvcc::Record record = found->record;
+        record.value = found->value;
+        if (mvcc::has_expiring_fields(record) &&
+            collection::next_deadline_of(record.value) <= date_ms) {
+            keys.push_back(key);
+        }
+    }
+    return keys;
 }
 
 void FetchingSource::add_conditions(const std::vector<mvcc::Command>& stages,

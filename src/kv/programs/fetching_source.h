@@ -42,6 +42,8 @@ public:
     [[nodiscard]] std::uint64_t step_count() const { return steps_; }
     [[nodiscard]] bool has_passed_step_limit() const { return steps_ > step_limit; }
     [[nodiscard]] std::size_t bytes_max() const;
+    // The fetched hashes with a field that expires by `date_ms`.
+    [[nodiscard]] std::vector<ByteView> find_hashes_due_by(std::uint64_t date_ms) const;
     // `stages` raise the revisions of their shards before `command` is applied.
     void add_conditions(const std::vector<mvcc::Command>& stages, mvcc::Command& command) const;
 

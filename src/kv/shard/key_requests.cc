@@ -81,27 +81,25 @@ async::Task<Status> GetKey::run(LocalRead* here, Response* response) const {
         here->note_seen(as_of);
         co_return Status();
     }
-    const std::uint64_t now_ms = here->now_ms();
+    const LocalRead::ExpiryCheck expiry = here->expiry_check();
     replication::LoadedRecord found{.record = {}, .revision = here->replica().revision()};
     Bytes stored;
-    const storage::Lookup lookup = here->replica().find(key, /*now_ms=*/0, &found.record.emplace());
-    if (lookup == storage::Lookup::kMustWait && here->must_check_locks()) {
-        const GetKeys locked{.keys = {key}};
+    storage::Lookup lookup = here->replica().find(key, /*now_ms=*/0, &found.record.emplace());
+    if (lookup == storage::Lookup::kMustWait && !here->must_check_locks()) {
+        KVSTORE_CO_TRY(found, co_await here->replica().load(key, /*now_ms=*/0, &stored));
+        KVSTORE_CO_TRY_OK(here->shard()->check_not_gone());
+        lookup = found.record ? storage::Lookup::kFound : storage::Lookup::kAbsent;
+    }
+    lookup = lookup == storage::Lookup::kFound ? expiry.of(*found.record) : lookup;
+    if (lookup == storage::Lookup::kMustWait) {
+        const GetKeys as_list{.keys = {key}};
         Records records;
-        KVSTORE_CO_TRY_OK(co_await locked.run(here, &records));
+        KVSTORE_CO_TRY_OK(co_await as_list.run(here, &records));
         *response = std::move(records.front());
         co_return Status();
     }
-    if (lookup == storage::Lookup::kMustWait) {
-        KVSTORE_CO_TRY(found, co_await here->replica().load(key, /*now_ms=*/0, &stored));
-        KVSTORE_CO_TRY_OK(here->shard()->check_not_gone());
-    }
     here->note_seen(found.revision);
-    if (lookup == storage::Lookup::kAbsent || !found.record) {
-        co_return Status();
-    }
-    KVSTORE_CO_TRY(const bool is_present, here->is_unexpired(*found.record, now_ms));
-    if (is_present) {
+    if (lookup == storage::Lookup::kFound) {
         replication::show_end(*found.record, here->shard()->group());
         *response = OwnedRecord::copy_of(*found.record);
     }
@@ -114,18 +112,10 @@ async::Task<Status> GetKeys::run(LocalRead* here, Response* response) const {
     const bool is_in_memory = co_await here->replica().bring(&keys);
     KVSTORE_CO_TRY_OK(here->shard()->check_not_gone());
     if (is_in_memory) {
-        const auto find = [here, now_ms = here->now_ms()](
+        const auto find = [here, expiry = here->expiry_check()](
                               ByteView key, mvcc::Record* record) -> Result<storage::Lookup> {
             const storage::Lookup lookup = here->replica().find(key, /*now_ms=*/0, record);
-            if (lookup != storage::Lookup::kFound) {
-                return lookup;
-            }
-            // read_view() knows when only the leader can tell whether a field has expired.
-            if (mvcc::has_expiring_fields(*record)) {
-                return storage::Lookup::kMustWait;
-            }
-            KVSTORE_TRY(const bool is_present, here->is_unexpired(*record, now_ms));
-            return is_present ? lookup : storage::Lookup::kAbsent;
+            return lookup == storage::Lookup::kFound ? expiry.of(*record) : lookup;
         };
         KVSTORE_CO_TRY_OK(copy_records(*this, borrowed, find, *response));
         here->note_seen(here->replica().revision());

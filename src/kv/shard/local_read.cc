@@ -8,7 +8,6 @@
 
 #include "base/landmark.h"
 #include "base/reason.h"
-#include "collection/header.h"
 #include "kv/planted_bugs.h"
 #include "kv/shard/internal/read_lock.h"
 #include "kv/shard/transaction_requests.h"
@@ -143,25 +142,46 @@ Status leader_decides_expiry() {
     return {Code::kUnavailable, "only the shard's leader can tell whether the key has expired"};
 }
 
-// A header has only the first deadline of its fields, so one that has passed may hide a later one.
-Result<bool> has_doubtful_key(storage::View& view,
-                              const std::vector<Bytes>& keys,
-                              mvcc::RecordReader records,
-                              ExpiryDoubt doubt) {
+Status renewal_is_pending() {
+    return {Code::kUnavailable,
+            "the key has reached its expiry time, but an earlier write that may renew it is not "
+            "committed yet; try again"};
+}
+
+// A write that is stamped before `before_ms` may renew the key, or one of its fields.
+struct DoubtfulKey {
+    ByteView key;
+    std::uint64_t before_ms = 0;
+};
+
+Result<std::vector<DoubtfulKey>> find_doubtful_keys(storage::View& view,
+                                                    const std::vector<Bytes>& keys,
+                                                    mvcc::RecordReader records,
+                                                    ExpiryDoubt doubt) {
     records.now_ms = 0;
-    const std::uint64_t until_date_ms =
-        doubt.until_ms - static_cast<std::uint64_t>(records.ahead_ms);
+    std::vector<DoubtfulKey> doubtful;
     for (const Bytes& key : keys) {
         mvcc::Record record;
         KVSTORE_TRY(const storage::Lookup found, records.find(view, key, record));
-        if (found == storage::Lookup::kFound &&
-            (doubt.covers(record) ||
-             (mvcc::has_expiring_fields(record) &&
-              collection::next_deadline_of(record.value) <= until_date_ms))) {
-            return true;
+        if (found == storage::Lookup::kFound && doubt.covers_fields(record)) {
+            doubtful.push_back({.key = key, .before_ms = doubt.until_ms});
+        } else if (found == storage::Lookup::kFound && doubt.covers(record)) {
+            doubtful.push_back({.key = key, .before_ms = record.expires_at_ms});
         }
     }
-    return false;
+    return doubtful;
+}
+
+// Later writes get later stamps, so they do not prolong the wait.
+async::Task<Status> wait_for_renewals(const LocalRead* here, std::vector<DoubtfulKey> keys) {
+    TransactionRetry retry(here->client().proposer(), here->context().deadline);
+    for (const auto& [key, before_ms] : keys) {
+        while (here->replica().find_pending_write(key, before_ms)) {
+            KVSTORE_CO_TRY_OK(co_await retry.pause(renewal_is_pending()));
+            KVSTORE_CO_TRY_OK(check_is_here(*here->shard()));
+        }
+    }
+    co_return Status();
 }
 
 }  // namespace
@@ -184,15 +204,16 @@ async::Task<Status> LocalRead::wait_until_readable() {
         : Status();
 }
 
-Result<bool> LocalRead::is_unexpired(const mvcc::Record& record, std::uint64_t hiding_ms) {
-    if (record.expires_at_ms == 0) {
-        return true;
+storage::Lookup LocalRead::ExpiryCheck::of(const mvcc::Record& record) const {
+    if (doubt.covers(record) || doubt.covers_fields(record)) {
+        return storage::Lookup::kMustWait;
     }
-    if (expiry_doubt(core(), context_, *shard_, hiding_ms).covers(record)) {
-        needs_other_node_ = true;
-        return leader_decides_expiry();
-    }
-    return !record.has_expired(hiding_ms);
+    return record.has_expired(hiding_ms) ? storage::Lookup::kAbsent : storage::Lookup::kFound;
+}
+
+LocalRead::ExpiryCheck LocalRead::expiry_check() const {
+    const std::uint64_t hiding_ms = now_ms();
+    return {.hiding_ms = hiding_ms, .doubt = expiry_doubt(core(), context_, *shard_, hiding_ms)};
 }
 
 bool LocalRead::must_check_locks() const {
@@ -212,26 +233,36 @@ async::Task<Status> LocalRead::read_range(ByteView from, ByteView to, RowsRead r
 }
 
 async::Task<Status> LocalRead::read_view(const std::vector<Bytes>* keys, ViewReader read) {
-    mvcc::RecordReader records{.now_ms = now_ms(), .ahead_ms = replica().ahead_ms()};
+    mvcc::RecordReader records;
     ExpiryDoubt doubt;
+    std::vector<DoubtfulKey> doubtful;
     const auto read_unless_in_doubt = [&](storage::View* view,
                                           const replication::ReplicaFacts& facts) -> Status {
         note_seen(facts.revision);
         records.cleared_below = facts.cleared_below;
-        if (!doubt.empty()) {
-            KVSTORE_TRY(needs_other_node_, has_doubtful_key(*view, *keys, records, doubt));
+        if (!doubt.empty() && facts.has_expiring_records()) {
+            KVSTORE_TRY(doubtful, find_doubtful_keys(*view, *keys, records, doubt));
         }
-        return needs_other_node_ ? leader_decides_expiry() : read(view, records);
+        return doubtful.empty() ? read(view, records) : leader_decides_expiry();
     };
-    RowsRead read_rows = [&] {
-        doubt = expiry_doubt(core(), context_, *shard_, records.now_ms);
-        return replica().read(std::ref(read_unless_in_doubt));
-    };
-    async::Task<Status> reading =
-        must_check_locks() ? read_past_locks(this, read_claims(*keys), std::move(read_rows))
-                           : read_rows();
-    KVSTORE_CO_TRY_OK(co_await std::move(reading));
-    co_return shard_->check_not_gone();
+    for (bool has_waited = false;; has_waited = true) {
+        RowsRead read_rows = [&] {
+            const ExpiryCheck check = expiry_check();
+            records = {.now_ms = check.hiding_ms, .ahead_ms = replica().ahead_ms()};
+            doubt = check.doubt.is_on_leader && has_waited ? ExpiryDoubt() : check.doubt;
+            return replica().read(std::ref(read_unless_in_doubt));
+        };
+        async::Task<Status> reading =
+            must_check_locks() ? read_past_locks(this, read_claims(*keys), std::move(read_rows))
+                               : read_rows();
+        const Status done = co_await std::move(reading);
+        if (doubtful.empty() || !doubt.is_on_leader) {
+            needs_other_node_ = !doubtful.empty();
+            co_return done.ok() ? shard_->check_not_gone() : done;
+        }
+        KVSTORE_CO_TRY_OK(check_is_here(*shard_));
+        KVSTORE_CO_TRY_OK(co_await wait_for_renewals(this, std::exchange(doubtful, {})));
+    }
 }
 
 }  // namespace kvstore::kv

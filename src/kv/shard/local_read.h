@@ -48,17 +48,23 @@ public:
     async::Task<Status> wait_until_readable();
     [[nodiscard]] bool needs_other_node() const { return needs_other_node_; }
 
-    // Whether a record that was looked up without a time is visible. `hiding_ms` is the now_ms() of
-    // that lookup.
-    // Errors: kUnavailable with needs_other_node(): only the leader can tell.
-    Result<bool> is_unexpired(const mvcc::Record& record, std::uint64_t hiding_ms);
+    // For records that are looked up without a time, after this call.
+    struct ExpiryCheck {
+        // kMustWait: only read_view() can tell whether it, or one of its fields, has expired.
+        [[nodiscard]] storage::Lookup of(const mvcc::Record& record) const;
+
+        std::uint64_t hiding_ms = 0;
+        ExpiryDoubt doubt;
+    };
+    [[nodiscard]] ExpiryCheck expiry_check() const;
 
     // Whether transactions hold locks that this read must respect.
     [[nodiscard]] bool must_check_locks() const;
     // Runs `read` until it has read the range at one moment, whatever transactions have locked.
     // Errors: those of `read`; kLocked; those of a read of the deciding shard.
     async::Task<Status> read_range(ByteView from, ByteView to, RowsRead read);
-    // The same for keys in one view, whose revision is noted as seen. Errors: also as is_unexpired().
+    // The same for keys in one view, whose revision is noted as seen. It waits for writes that may
+    // renew an expired key. Errors: also kUnavailable, with needs_other_node() if the leader can tell.
     async::Task<Status> read_view(const std::vector<Bytes>* keys, ViewReader read);
 
 private:

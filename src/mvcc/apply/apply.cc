@@ -335,6 +335,12 @@ Result<bool> Applier::all_hold(const std::vector<KeyCondition>& conditions) {
             }
             continue;
         }
+        if (condition.condition.kind == ConditionKind::kBeforeDate) [[unlikely]] {
+            if (writer_.now_ms() >= state_.time_of_date(condition.condition.revision.value())) {
+                return false;
+            }
+            continue;
+        }
         KVSTORE_TRY_OK(writer_.look_up(condition.key, found_));
         if (!holds(condition.condition, found_)) {
             return false;

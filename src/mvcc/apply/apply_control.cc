@@ -275,6 +275,12 @@ Status Applier::prepare(const Control& control, ApplySink* sink) {
     if (control.deciding != ShardId() && state_.expiring_key_count > 0) {
         KVSTORE_TRY(head.lapses_ms, claim_expiring(*hold, claims, expiring));
     }
+    for (const auto& [key, test] : command_.conditions) {
+        if (test.kind == ConditionKind::kBeforeDate) {
+            const std::uint64_t end_ms = state_.time_of_date(test.revision.value());
+            head.lapses_ms = head.lapses_ms == 0 ? end_ms : std::min(head.lapses_ms, end_ms);
+        }
+    }
     merge_claims(claims);
     ledger_.parts.add(control.id, head, claims, kept.take_writes());
     writer_.publish_locks();

@@ -28,6 +28,7 @@ bool holds(const Condition& condition, const Found& found) {
                        : found.exists && fingerprint_of(found.record) == condition.revision.value();
         case ConditionKind::kRange:
         case ConditionKind::kMissingSince:
+        case ConditionKind::kBeforeDate:
         case ConditionKind::kShardRevision: break;  // not of one record
     }
     return false;

@@ -89,7 +89,7 @@ inline bool take_test(Decoder& decoder, Condition& condition) {
     condition.kind = static_cast<ConditionKind>(kind);
     condition.revision = Revision(decoder.varint());
     condition.value = decoder.length_prefixed();
-    return decoder.ok() && kind <= static_cast<std::uint8_t>(ConditionKind::kMissingSince) &&
+    return decoder.ok() && kind <= static_cast<std::uint8_t>(ConditionKind::kBeforeDate) &&
            condition.value.size() <= kValueBytesMax;
 }
 
@@ -146,7 +146,8 @@ inline bool take_rare_fields(Decoder& decoder, unsigned flags, Operation& operat
     }
     return operation.condition.kind != ConditionKind::kRange &&
            operation.condition.kind != ConditionKind::kShardRevision &&
-           operation.condition.kind != ConditionKind::kMissingSince;
+           operation.condition.kind != ConditionKind::kMissingSince &&
+           operation.condition.kind != ConditionKind::kBeforeDate;
 }
 
 // Requires: `operation` is as constructed.

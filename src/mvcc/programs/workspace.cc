@@ -570,6 +570,17 @@ void Workspace::put_header(
     }
 }
 
+void Workspace::note_renewal(ByteView key, std::uint64_t deadline_ms) {
+    WriteBuffer::Entry* const entry = buffer_->load(key);
+    if (entry == nullptr || !entry->base || !has_expiring_fields(*entry->base)) {
+        return;
+    }
+    // A deadline before the first stored one was set in this workspace, so no reader knows it.
+    deadline_ms = std::max(deadline_ms, collection::next_deadline_of(entry->base->value));
+    std::uint64_t& first_ms = entry->renewed_deadline_ms;
+    first_ms = first_ms == 0 ? deadline_ms : std::min(first_ms, deadline_ms);
+}
+
 collection::NodeSizes Workspace::node_sizes(ByteView key, ValueKind kind) const {
     // Beyond this it gets pages, so that the command ends soon. check_tables() then refuses it.
     return kind == ValueKind::kHash && buffer_->is_in_table(key)
@@ -718,6 +729,17 @@ std::size_t Workspace::written_bytes() const {
 
 std::size_t Workspace::byte_count() const {
     return buffer_->read_bytes() + buffer_->written_bytes();
+}
+
+bool Workspace::has_late_renewal(std::uint64_t now_ms) const {
+    const std::uint64_t date_ms = now_ms - static_cast<std::uint64_t>(buffer_->setting.ahead_ms);
+    return std::ranges::any_of(buffer_->entries(), [=](const WriteBuffer::Entry& entry) {
+        if (!entry.base || entry.last == nullptr || !entry.last->record) {
+            return false;
+        }
+        return (entry.base->has_expired(now_ms) && !entry.last->record->has_expired(now_ms)) ||
+               (entry.renewed_deadline_ms != 0 && entry.renewed_deadline_ms <= date_ms);
+    });
 }
 
 std::vector<Bytes> Workspace::read_keys() const {

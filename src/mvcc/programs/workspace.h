@@ -173,6 +173,9 @@ public:
     // `log` has the changes since the key's last header. Null: they are not known.
     void put_header(
         ByteView key, ValueKind kind, Bytes header, Header how, const collection::ElementLog* log);
+    // A field of the hash at the key was to expire at `deadline_ms`, and now lasts longer. A command
+    // across shards then fails if it is applied too late for that.
+    void note_renewal(ByteView key, std::uint64_t deadline_ms);
     // To be called before a collection at the key is changed.
     void prepare_write(ByteView key, collection::Collection& collection) const {
         if (is_recorded(key)) [[unlikely]] {
@@ -212,6 +215,8 @@ public:
     // Whether the writes of a next program would begin a new revision.
     [[nodiscard]] bool has_ended_revision() const;
     [[nodiscard]] bool has_erased_all() const;
+    // Whether the writes give a longer life to a key or field that has expired by `now_ms`.
+    [[nodiscard]] bool has_late_renewal(std::uint64_t now_ms) const;
     [[nodiscard]] std::size_t written_bytes() const;
     // Of all that it has read and written.
     [[nodiscard]] std::size_t byte_count() const;

@@ -52,6 +52,7 @@ public:
         bool was_read = false;    // the base is known
         bool is_watched = false;  // only the base's revision can confirm it
         Write* last = nullptr;
+        std::uint64_t renewed_deadline_ms = 0;  // see Workspace::note_renewal(); 0: none
     };
 
     explicit WriteBuffer(std::size_t expected_keys) { index_.reserve(expected_keys); }

@@ -127,6 +127,13 @@ private:
                         .revision = Revision(base ? fingerprint_of(*base) : 0)};
             }
             plan_.command.conditions.push_back({.key = entry.key, .condition = test});
+            if (entry.renewed_deadline_ms != 0 && entry.last != nullptr &&
+                setting_.is_across_shards && setting_.level >= kBeforeDateLevel) {
+                plan_.command.conditions.push_back(
+                    {.key = entry.key,
+                     .condition = {.kind = ConditionKind::kBeforeDate,
+                                   .revision = Revision(entry.renewed_deadline_ms)}});
+            }
         }
     }
 

@@ -45,6 +45,7 @@ Status Shard::apply_bundle(Index index, ByteView encoded, ApplySink* sink, std::
         return note_applied(index, {});
     }
     const ShardState before = state_;
+    bundled_left_ = reader.left();
     const Status applied = apply_commands(reader, sink, count_max);
     if (!applied.ok() || reader.left() == 0) {
         return note_applied(index, applied);
@@ -77,6 +78,7 @@ Status Shard::apply_commands(BundleReader& reader, ApplySink* sink, std::size_t 
             engine_.hint_all(std::span(plain.keys).first(count));
             do {
                 stored_ = false;  // an outcome may have taken a view
+                --bundled_left_;
                 KVSTORE_TRY_OK(
                     writer.apply_put(plain.stamp, plain.keys[done], plain.values[done], sink));
             } while (++done < count && writer.written_bytes() < bytes_end);
@@ -109,6 +111,7 @@ Result<std::size_t> Shard::apply_run(BundleReader& reader,
     do {
         const BundledCommand& command = commands[done];
         stored_ = false;
+        --bundled_left_;
         KVSTORE_TRY_OK(command.encoded.empty()
                            ? applier_->apply(command.stamp, command.operation, sink)
                            : applier_->apply(command.encoded, sink, /*unfinished=*/nullptr));

@@ -121,6 +121,9 @@ public:
     // bytes or the history files are behind.
     void delete_in_slices(storage::SliceBounds bounds);
     [[nodiscard]] bool is_in_command() const { return long_delete_ || paused_bundle_; }
+    // Inside the outcome of a bundled command: how many follow it in its bundle. Otherwise 0, unless
+    // the bundle has paused.
+    [[nodiscard]] std::size_t bundled_commands_left() const { return bundled_left_; }
     // Requires: is_in_command(). Errors: as apply(); the command is never finished then.
     async::Task<Status> apply_slice();
 
@@ -316,6 +319,7 @@ private:
     ReadSampler reads_;
     std::optional<LongDelete> long_delete_;
     std::unique_ptr<PausedBundle> paused_bundle_;
+    std::size_t bundled_left_ = 0;
     std::uint64_t committed_bytes_ = 0;  // of the values written before the open batch
     std::shared_ptr<SweepSlice> unwritten_;
     Bytes clear_from_;  // the key at which the next slice of cleared records begins

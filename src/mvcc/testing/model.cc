@@ -68,6 +68,7 @@ bool Model::holds(ByteView key, const Condition& condition) const {
         case ConditionKind::kFingerprint:
         case ConditionKind::kShardRevision:
         case ConditionKind::kMissingSince:
+        case ConditionKind::kBeforeDate:
         case ConditionKind::kRange: break;  // the model draws none
     }
     return false;

@@ -221,7 +221,14 @@ void ShardServer::read(Group* group, const Queue* turn, Decoder keys, const env:
     put_fixed(reply_, ReplyItem::kRecords);
     while (is_found && !keys.at_end()) {
         mvcc::Record record;
-        const storage::Lookup found = group->find(keys.length_prefixed(), now_ms, &record);
+        const ByteView key = keys.length_prefixed();
+        storage::Lookup found = group->find(key, /*now_ms=*/0, &record);
+        // It cannot wait for a write that may renew the key, so it takes effect before that write.
+        if (found == storage::Lookup::kFound && record.has_expired(now_ms) &&
+            !group->find_pending_write(key, record.expires_at_ms)) {
+            found = storage::Lookup::kAbsent;
+            record = {};
+        }
         if (!room_.has_room_for(reply_.size() + record.value.size())) {
             lacking_bytes = reply_.size() + record.value.size();
         }

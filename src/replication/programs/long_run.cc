@@ -23,6 +23,8 @@ constexpr unsigned kViewsMax = 3;
 constexpr unsigned kAttemptsWithKeysMax = 5;
 // It also locks all keys after so many have made it wait for a round of the log.
 constexpr unsigned kKeyWaitsMax = 256;
+// Attempts that are dropped for a late renewal. A program that renews many keys may have one each time.
+constexpr unsigned kLateRenewalsMax = 2;
 // Long enough for the senders of refused batches to try again.
 constexpr Duration kLockingPause = std::chrono::milliseconds(50);
 constexpr std::uint64_t kStepsOfKey = 100;
@@ -151,6 +153,12 @@ std::optional<mvcc::Command> LongRun::end_attempt(ByteView kept_replies) {
         return place_.locks.is_held() || place_.locks.is_locked(plan_.command);
     };
     if (!reader_.wait_while(std::move(must_wait), LockQueue::kTimeout, mvcc::locked_status())) {
+        return std::nullopt;
+    }
+    // The program's time has stood still, but other clients may have seen the key expire.
+    if (workspace_->has_late_renewal(place_.group.now_ms()) &&
+        late_renewal_count_++ < kLateRenewalsMax) {
+        reader_.note(outdated_status());
         return std::nullopt;
     }
     return std::move(plan_.command);

@@ -117,6 +117,7 @@ private:
     bool is_running_ = false;  // it is counted in LongRuns
     bool is_locking_ = false;  // `held_` is in the lock queue
     unsigned attempt_count_;
+    unsigned late_renewal_count_ = 0;
     bool needs_locks_;
     bool needs_all_keys_ = false;
     Callback<bool()> is_blocked_;  // by the older program for which it has given up its locks

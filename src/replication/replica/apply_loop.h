@@ -108,6 +108,10 @@ public:
         return queue_.empty() ? applied_ : queue_.back().index;
     }
 
+    // Pushed entries that the shard has not begun to apply.
+    [[nodiscard]] const std::deque<raft::Entry>& queued() const { return queue_; }
+    [[nodiscard]] bool is_in_outcome() const { return applied() > shard_->applied_index(); }
+
     // Whether a batch of applied commands is open, so that the engine may not be asked to persist
     // or to sweep.
     [[nodiscard]] bool is_in_batch() const { return is_applying_ || is_committing_; }

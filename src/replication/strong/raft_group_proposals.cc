@@ -10,6 +10,7 @@
 #include "replication/long_command.h"
 #include "replication/planted_bugs.h"
 #include "replication/replica/expiry_times.h"
+#include "replication/replica/write_search.h"
 #include "replication/strong/raft_group.h"
 #include "replication/strong/table_room.h"
 
@@ -236,6 +237,36 @@ bool RaftGroup::may_run_out(const txn::Claim& claim) {
     return claim.is_range ||
            shard_->find(claim.key, /*now_ms=*/0, &record) == storage::Lookup::kMustWait ||
            record.expires_at_ms != 0;
+}
+
+std::optional<std::uint64_t> RaftGroup::find_pending_write(ByteView key, std::uint64_t before_ms) {
+    WriteSearch search(key, before_ms);
+    const auto search_entry = [&search](const raft::Entry* entry, std::size_t count_max) {
+        if (entry != nullptr && entry->kind == raft::EntryKind::kCommand) {
+            search.search(peek_command(entry->data.view()), count_max);
+        }
+    };
+    if (!node_) {
+        for (const raft::Entry& entry : apply_.queued()) {
+            search_entry(&entry, SIZE_MAX);
+        }
+        return search.found_ms();
+    }
+    Index index = apply_.applied();
+    if (is_in_outcome() && shard_->bundled_commands_left() > 0) {
+        search_entry(log_.find(index), shard_->bundled_commands_left());
+    }
+    while (index < log_.last_index() && !search.has_ended()) {
+        index = index.next();
+        search_entry(log_.find(index), SIZE_MAX);
+    }
+    for (const raft::Payload& payload : gathered_) {
+        search.search(peek_command(payload.view()));
+    }
+    if (bundle_.is_open() && bundle_.writer().count() > 0) {
+        search.search(bundle_.writer().finish());
+    }
+    return search.found_ms();
 }
 
 void RaftGroup::expect_earlier_locks() {

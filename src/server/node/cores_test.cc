@@ -42,6 +42,22 @@ TEST_F(NodeOnCores, AReadSeesTheWritesBeforeItAndNoneBehindItWithoutHoldingThemU
     EXPECT_LT(metric("kvstore_wal_records_total"), records + 10);
 }
 
+TEST_F(NodeOnCores, AReadBetweenWritesSeesAKeyThatALaterWriteRenewsInTime) {
+    must_start();
+    const Client connection = client();
+    connection->send(lines("SET k v PX 100"));
+    world_.run_for(std::chrono::milliseconds(50));
+    ASSERT_EQ(connection->take(), "+OK\r\n");
+    machine_.disk_faults().slowness = 1000;
+
+    connection->send(lines("SET a 1;GET k;PERSIST k"));
+    world_.run_for(std::chrono::milliseconds(60));
+    ASSERT_EQ(connection->take(), "");
+    world_.run_for(std::chrono::seconds(5));
+
+    EXPECT_EQ(connection->take(), "+OK\r\n$1\r\nv\r\n:1\r\n");
+}
+
 TEST_F(NodeOnCores, OrderAlsoHoldsWithoutALog) {
     config_.host.wal.durability = storage::Durability::kMemory;
     must_start();

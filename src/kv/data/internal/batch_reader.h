@@ -137,7 +137,7 @@ private:
                                 std::size_t begin,
                                 std::size_t count,
                                 Revision since);
-    bool apply_expiry(Part& part, std::optional<mvcc::Record>& record, Moment moment);
+    bool apply_expiry(Part& part, std::size_t at, Moment moment);
     void note_revision(Part& part, Revision revision);
 
     // ---- fetching ----

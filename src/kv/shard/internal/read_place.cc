@@ -1,9 +1,11 @@
 #include "kv/shard/internal/read_place.h"
 
 #include "base/reason.h"
+#include "collection/header.h"
 #include "kv/planted_bugs.h"
 #include "kv/shard/readable.h"
 #include "kv/types/keyspace_record.h"
+#include "mvcc/table/row_reader.h"
 #include "trace/span.h"
 
 namespace kvstore::kv {
@@ -192,18 +194,25 @@ std::uint64_t hiding_time(const env::Env& env, replication::Group& group, ReadBe
         {began.time_ms, now - std::min(now, waited), group.facts().last_stamp.milliseconds()});
 }
 
+bool ExpiryDoubt::covers_fields(const mvcc::Record& record) const {
+    return !empty() && mvcc::has_expiring_fields(record) &&
+           collection::next_deadline_of(record.value) <=
+               until_ms - static_cast<std::uint64_t>(ahead_ms);
+}
+
 ExpiryDoubt expiry_doubt(CoreContext& core,
                          const CallContext& context,
                          const KeyspaceShard& shard,
                          std::uint64_t hiding_ms) {
-    replication::Group& group = shard.group();
-    if (!is_linearizable(context.consistency) || group.can_read_now() ||
-        core.own_host().standing(shard.id()).is_leader) {
+    if (!is_linearizable(context.consistency)) {
         return {};
     }
-    return {.after_ms = std::max(hiding_ms - std::min(hiding_ms, kClockMarginMs),
-                                 group.facts().last_stamp.milliseconds()),
-            .until_ms = group.now_ms() + kClockMarginMs};
+    replication::Group& group = shard.group();
+    const bool is_leader = group.can_read_now() || core.own_host().standing(shard.id()).is_leader;
+    return {.after_ms = group.facts().last_stamp.milliseconds(),
+            .until_ms = is_leader ? hiding_ms : group.now_ms() + kClockMarginMs,
+            .ahead_ms = group.ahead_ms(),
+            .is_on_leader = is_leader};
 }
 
 std::vector<txn::Claim> read_claims(const std::vector<Bytes>& keys) {

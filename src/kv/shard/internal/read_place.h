@@ -75,20 +75,27 @@ struct ReadBeginning {
 // The most by which a follower's time can differ from its leader's, with both rounded.
 inline constexpr std::uint64_t kClockMarginMs = replication::NodeClock::kSkewMsMax + 2;
 
-// The expiry times about which a follower and its leader may disagree now.
+// The expiry times that a replica cannot judge by its own state and clock.
+//
+// A write that was stamped before such a time may still renew the record. On a follower, the
+// leader's clock may also disagree. Either way, a key that was reported as gone could come back.
 struct ExpiryDoubt {
     [[nodiscard]] bool covers(const mvcc::Record& record) const {
         return record.expires_at_ms > after_ms && record.expires_at_ms <= until_ms;
     }
-    [[nodiscard]] bool empty() const { return until_ms == 0; }
+    // A header has only the first deadline of its fields, so one that has passed may hide a later one.
+    [[nodiscard]] bool covers_fields(const mvcc::Record& record) const;
+    [[nodiscard]] bool empty() const { return until_ms <= after_ms; }
 
     std::uint64_t after_ms = 0;
     std::uint64_t until_ms = 0;
+    std::int64_t ahead_ms = 0;  // of these times, over the date
+    // The leader resolves it by LocalReplica::find_pending_write(). A follower asks the leader.
+    bool is_on_leader = false;
 };
 
-// A linearizable read leaves such records to the leader. Otherwise a key that one replica has
-// reported as gone could be returned, or renewed, by another. `hiding_ms` is from hiding_time().
-// Returns: an empty range on the leader, and for weaker levels. Requires: the shard is not far.
+// `hiding_ms` is from hiding_time(). Returns: an empty range for weaker levels than linearizable.
+// Requires: the shard is not far.
 [[nodiscard]] ExpiryDoubt expiry_doubt(CoreContext& core,
                                        const CallContext& context,
                                        const KeyspaceShard& shard,

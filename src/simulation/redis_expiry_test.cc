@@ -1,0 +1,269 @@
+// Keys and hash fields that are renewed at their deadline: none is reported as gone and comes back.
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "simulation/testing/redis_cluster_fixture.h"
+
+namespace kvstore::simulation {
+namespace {
+
+using ::testing::AnyOf;
+using ::testing::Contains;
+using ::testing::ElementsAre;
+
+struct Renewal {
+    std::string_view write;  // with a lifetime of 200 ms
+    std::string_view renew;
+    std::string_view read;  // its last reply is "v"
+    std::size_t reply_count = 1;
+};
+
+constexpr std::string_view kExpiringKey = "SET k v PX 200;";
+constexpr std::string_view kExpiringField = "HSET k other v f v;HPEXPIRE k 200 FIELDS 1 f;";
+constexpr std::string_view kPersistField = "HPERSIST k FIELDS 1 f;";
+
+constexpr std::array kRenewals{
+    Renewal{.write = kExpiringKey, .renew = "PERSIST k;", .read = "GET k;"},
+    Renewal{.write = kExpiringKey, .renew = "SET k v XX;", .read = "GET k;"},
+    Renewal{.write = kExpiringKey,
+            .renew = "PEXPIRE k 60000;",
+            .read = "MGET a a a a a a k;",
+            .reply_count = 7},
+    Renewal{.write = "HSET k f v;PEXPIRE k 200;", .renew = "PERSIST k;", .read = "HGET k f;"},
+    Renewal{.write = kExpiringField, .renew = kPersistField, .read = "HGET k f;"},
+    Renewal{.write = kExpiringField,
+            .renew = kPersistField,
+            .read = "EVAL_RO return(redis.call('hget',KEYS[1],'f')) 1 k;"},
+};
+
+class RedisExpiry : public RedisCluster, public ::testing::WithParamInterface<std::uint32_t> {
+protected:
+    RedisExpiry() : RedisCluster(GetParam()) {}
+
+    void set_disk_slowness(std::uint32_t slowness) {
+        for (const auto& member : fleet().members()) {
+            member->host->disk_faults().slowness = slowness;
+        }
+    }
+    // Sends `commands` shortly before what `write` sets expires. Returns well after that time, but
+    // before they are committed.
+    void send_before_deadline(RawClient& client,
+                              std::string_view write,
+                              std::string_view commands) {
+        set_disk_slowness(1);
+        world().run_for(seconds(2));
+        ask(client, "DEL k;" + std::string(write), 1 + parts_ending_with(write, ";").size());
+        world().run_for(milliseconds(170));
+        set_disk_slowness(400);
+        client.send(redis_arrays(commands));
+        world().run_for(milliseconds(60));
+        ASSERT_EQ(client.received(), "");
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(Nodes, RedisExpiry, ::testing::Values(1U, 3U));
+
+TEST_P(RedisExpiry, AReadWaitsForARenewalThatIsBeingCommitted) {
+    const auto writer = connect(leader());
+    for (const auto& member : fleet().members()) {
+        const auto reader = connect(*member);
+        for (const Renewal& renewal : kRenewals) {
+            send_before_deadline(*writer, renewal.write, renewal.renew);
+
+            EXPECT_EQ(ask(*reader, renewal.read, renewal.reply_count).back(), "v")
+                << renewal.renew << renewal.read;
+            EXPECT_THAT(wait_for_replies(*writer, 1), ElementsAre(AnyOf(":1", "+OK")));
+        }
+    }
+}
+
+TEST_P(RedisExpiry, AKeyStaysExpiredIfThePendingWriteDoesNotRenewIt) {
+    const auto writer = connect(leader());
+    send_before_deadline(*writer, kExpiringKey, "APPEND k w;");
+
+    EXPECT_THAT(ask(*connect(follower()), "GET k;", 1), ElementsAre("$-1"));
+    EXPECT_THAT(wait_for_replies(*writer, 1), ElementsAre(":2"));
+}
+
+TEST_P(RedisExpiry, AReadOfAnExpiredKeyDoesNotWaitForOtherWrites) {
+    const auto writer = connect(leader());
+    const auto reader = connect(follower());
+    send_before_deadline(*writer, kExpiringKey, "SET kk v;");
+    writer->send(redis_arrays("SET k late;"));
+
+    EXPECT_THAT(ask(*reader, "GET k;", 1), ElementsAre("$-1"));
+    EXPECT_EQ(writer->received(), "");
+}
+
+// A single node proposes the later writes before the read runs. A read that waited would see DEL.
+TEST_P(RedisExpiry, AReadBetweenWritesAgreesWithALaterRenewalOfItsPipeline) {
+    const auto client = connect(leader());
+    int renewed_count = 0;
+    for (const Renewal& renewal : kRenewals) {
+        const std::string commands =
+            "SET x 1;" + std::string(renewal.read) + std::string(renewal.renew) + "DEL k;";
+        send_before_deadline(*client, renewal.write, commands);
+
+        const RedisTexts replies = wait_for_replies(*client, renewal.reply_count + 3);
+        const std::string& renewed = replies.at(renewal.reply_count + 1);
+        if (renewed == ":1" || renewed == "+OK") {
+            ++renewed_count;
+            EXPECT_EQ(replies.at(renewal.reply_count), "v") << commands;
+        }
+    }
+    EXPECT_GE(renewed_count, GetParam() == 1 ? 4 : 0);
+}
+
+TEST_P(RedisExpiry, AReadBehindASlowWriteDoesNotShowWhatExpiredBeforeItArrived) {
+    const auto client = connect(leader());
+    send_before_deadline(*client, kExpiringKey, "SET k w PX 20;");
+
+    EXPECT_THAT(ask(*client, "GET k;SET x 1;", 3), ElementsAre("+OK", "$-1", "+OK"));
+}
+
+// Slow writes of another client delay the script between its start and its commit.
+TEST_P(RedisExpiry, ALongScriptDoesNotRenewWhatHasExpiredWhileItRan) {
+    const auto client = connect(leader());
+    const auto reader = connect(leader());
+    const auto other = connect(leader());
+    for (const auto& [write, read, renew] :
+         {std::array<std::string_view, 3>{kExpiringKey, "GET k;", "'persist','k'"},
+          {kExpiringField, "HGET k f;", "'hpersist','k','fields',1,'f'"}}) {
+        RedisTexts outcomes;
+        for (int ms = 0; ms < 200; ms += 30) {
+            set_disk_slowness(1);
+            world().run_for(seconds(2));
+            ask(*client, "DEL k;" + std::string(write), 1 + parts_ending_with(write, ";").size());
+            world().run_for(milliseconds(ms));
+            set_disk_slowness(15);
+            client->send(redis_arrays("EVAL for\ti=1,3e6\tdo\tend\treturn(redis.call(" +
+                                      std::string(renew) + ")) 1 k;"));
+            RedisTexts seen;
+            while (client->received().empty()) {
+                other->send(redis_arrays("SET x 1;"));
+                seen.push_back(ask(*reader, read, 1).front());
+            }
+
+            outcomes.push_back(wait_for_replies(*client, 1).front());
+            EXPECT_TRUE(outcomes.back() != ":1" || std::ranges::count(seen, "$-1") == 0) << ms;
+        }
+        EXPECT_EQ(outcomes.front(), ":1");
+        EXPECT_THAT(outcomes.back(), AnyOf(":0", ":-2"));
+    }
+}
+
+// Database 1 has the keys "k" and "z" in two shards.
+class RedisExpiryAcrossShards : public RedisCluster {
+protected:
+    static constexpr std::string_view kReadField =
+        "EVAL return(redis.call('hget',KEYS[1],'f')) 2 k z;";
+
+    RedisExpiryAcrossShards() {
+        Member& first = fleet().at(0);
+        auto creating = first.node->kv().catalog().create({}, "redis/1", {}, {"m"});
+        EXPECT_TRUE(world().block_on(*first.host, std::move(creating)).ok());
+        world().run_for(seconds(20));
+        const ShardId shard = first.node->kv().keyspaces().find("redis/1")->shard_of("k")->id();
+        for (const auto& member : fleet().members()) {
+            (member->node->kv().host().standing(shard).is_leader ? leader_ : other_) = member.get();
+        }
+    }
+
+    std::unique_ptr<RawClient> open(const Member& member) {
+        auto client = connect(member);
+        ask(*client, "SELECT 1;", 1);
+        return client;
+    }
+    void skew_other_node(int skew_ms) {
+        other_->host->set_wall_clock_skew(milliseconds(skew_ms));
+        world().run_for(seconds(15));
+    }
+    void write_field(RawClient& client) { ask(client, "DEL k;" + std::string(kExpiringField), 3); }
+    // Repeats a read, and returns each reply that differs from the one before.
+    RedisTexts read_for(Duration span, RawClient& client, std::string_view read) {
+        RedisTexts replies;
+        for (const MonotonicTime end = world().now() + span; world().now() < end;) {
+            replies.push_back(ask(client, read, 1).front());
+        }
+        replies.erase(std::unique(replies.begin(), replies.end()), replies.end());
+        return replies;
+    }
+
+    Member* leader_ = nullptr;  // of "k"
+    Member* other_ = nullptr;
+};
+
+TEST_F(RedisExpiryAcrossShards, AScriptDoesNotMissAFieldThatIsRenewedInTime) {
+    skew_other_node(15);
+    const auto writer = open(*leader_);
+    const auto reader = open(*other_);
+    int renewed_count = 0;
+    for (int ms = 170; ms < 200; ms += 3) {
+        write_field(*writer);
+        const RedisTexts seen = read_for(milliseconds(ms), *reader, kReadField);
+
+        if (ask(*writer, kPersistField, 1).front() == ":1") {
+            ++renewed_count;
+            EXPECT_THAT(seen, ElementsAre("v")) << ms;
+        }
+    }
+    EXPECT_GT(renewed_count, 2);
+}
+
+TEST_F(RedisExpiryAcrossShards, AScriptDoesNotShowAFieldThatTheLeaderHasReportedAsExpired) {
+    skew_other_node(-15);
+    const auto client = open(*leader_);
+    const auto reader = open(*other_);
+    for (int i = 0; i < 5; ++i) {
+        write_field(*client);
+        world().run_for(milliseconds(180));
+        while (ask(*client, "HGET k f;", 1).front() == "v") {
+        }
+
+        EXPECT_THAT(ask(*reader, kReadField, 1), ElementsAre("$-1"));
+    }
+}
+
+// The script reads the field before its deadline, and may commit after it.
+TEST_F(RedisExpiryAcrossShards, AScriptDoesNotRenewAFieldThatHasExpiredBeforeItsCommit) {
+    const auto client = open(*leader_);
+    const auto renewer = open(*other_);
+    delay(*other_, *leader_, milliseconds(70));
+    RedisTexts outcomes;
+    for (int ms = 0; ms < 120; ms += 10) {
+        write_field(*client);
+        world().run_for(milliseconds(ms));
+        renewer->send(
+            redis_arrays("EVAL return(redis.call('hpersist',KEYS[1],'fields',1,'f')) 2 k z;"));
+
+        const RedisTexts seen = read_for(milliseconds(400), *client, "HGET k f;");
+
+        outcomes.push_back(wait_for_replies(*renewer, 1).front());
+        EXPECT_EQ(seen, outcomes.back() == ":1" ? RedisTexts{"v"} : (RedisTexts{"v", "$-1"})) << ms;
+    }
+    EXPECT_THAT(outcomes, Contains(":1"));
+    EXPECT_THAT(outcomes, Contains(":-2"));
+}
+
+TEST_F(RedisExpiryAcrossShards, AScriptRenewsADeadlineThatItHasSetItself) {
+    const auto client = open(*other_);
+    ask(*client, "HSET k f v g v;HEXPIRE k 600 FIELDS 1 g;", 2);
+    delay(*other_, *leader_, milliseconds(20));
+
+    EXPECT_THAT(ask(*client,
+                    "EVAL redis.call('hpexpire',KEYS[1],1,'fields',1,'f')"
+                    "return(redis.call('hpersist',KEYS[1],'fields',1,'f')) 2 k z;",
+                    1),
+                ElementsAre(":1"));
+}
+
+}  // namespace
+}  // namespace kvstore::simulation
