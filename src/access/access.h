@@ -85,6 +85,15 @@ public:
         const replication::Group& group = keyspace.shard_of(key)->group();
         return group.now_ms() - static_cast<std::uint64_t>(group.ahead_ms());
     }
+    // The date of a command that is not applied yet, and renews a field that has expired since.
+    [[nodiscard]] static std::optional<std::uint64_t> find_field_renewal(
+        const kv::KeyspaceShard& shard, ByteView key) {
+        replication::Group& group = shard.group();
+        const auto stamp_ms =
+            group.find_pending_renewal(replication::Expired::kFields, key, group.now_ms());
+        return stamp_ms ? std::optional(*stamp_ms - static_cast<std::uint64_t>(group.ahead_ms()))
+                        : std::nullopt;
+    }
     [[nodiscard]] bool is_memory_full() const { return kv_.admission().is_memory_full(); }
     Status check_limits(const mvcc::Operation& operation) const {
         return kv_.admission().check_limits(operation);

@@ -34,6 +34,8 @@ struct LoadedRecord {
     Revision revision;  // of the replica; not older than the record
 };
 
+enum class Expired : std::uint8_t { kKey, kFields };
+
 // Lifetime  That of its Group. The replica behind it may come and go across any suspension.
 // Runs on   One core.
 // Never     Proposes a command or calls another node.
@@ -61,10 +63,10 @@ public:
     // find() shows no older state.
     [[nodiscard]] virtual Index readable_index() const { return {}; }
 
-    // The stamp of the first write to `key` that is stamped before `before_ms`, and not applied yet.
-    // It may renew what has expired since. Only the shard's core on the leader knows all of them.
-    [[nodiscard]] virtual std::optional<std::uint64_t> find_pending_write(
-        ByteView /*key*/, std::uint64_t /*before_ms*/) {
+    // The stamp of the first command that is not applied yet, and may renew what has expired by
+    // `expired_ms`. Only the shard's core on the leader knows all of them.
+    [[nodiscard]] virtual std::optional<std::uint64_t> find_pending_renewal(
+        Expired /*what*/, ByteView /*key*/, std::uint64_t /*expired_ms*/) {
         return std::nullopt;
     }
     // Whether the caller is inside the outcome of a command. A read there must not wait for a

@@ -103,6 +103,15 @@ TEST_P(RedisExpiry, AReadOfAnExpiredKeyDoesNotWaitForOtherWrites) {
     EXPECT_EQ(writer->received(), "");
 }
 
+TEST_P(RedisExpiry, AReadOfAHashWithAnExpiredFieldDoesNotWaitForWritesOfOtherFields) {
+    const auto writer = connect(leader());
+    const auto reader = connect(follower());
+    send_before_deadline(*writer, kExpiringField, "HSET k other w;");
+
+    EXPECT_THAT(ask(*reader, "HGET k f;", 1), ElementsAre("$-1"));
+    EXPECT_EQ(writer->received(), "");
+}
+
 // A single node proposes the later writes before the read runs. A read that waited would see DEL.
 TEST_P(RedisExpiry, AReadBetweenWritesAgreesWithALaterRenewalOfItsPipeline) {
     const auto client = connect(leader());
@@ -251,6 +260,41 @@ TEST_F(RedisExpiryAcrossShards, AScriptDoesNotRenewAFieldThatHasExpiredBeforeIts
     }
     EXPECT_THAT(outcomes, Contains(":1"));
     EXPECT_THAT(outcomes, Contains(":-2"));
+}
+
+// The flag is set only after the field has expired. A slow link keeps the script's reads apart.
+TEST_F(RedisExpiryAcrossShards, AScriptDoesNotSeeAFieldTogetherWithAWriteFromAfterItsDeadline) {
+    const auto client = open(*leader_);
+    const auto reader = open(*other_);
+    delay(*other_, *leader_, milliseconds(8));
+    const std::string script =
+        "EVAL local\tv=redis.call('hget',KEYS[1],'f')return(v)and(redis.call('get','flag'))";
+    for (const std::string keys : {" 3 k z flag;", " 2 k z;"}) {
+        for (int ms = 150; ms < 200; ms += 2) {
+            ask(*client, "DEL flag;", 1);
+            write_field(*client);
+            world().run_for(milliseconds(ms));
+            reader->send(redis_arrays(script + keys));
+            while (ask(*client, "HGET k f;", 1).front() == "v") {
+            }
+            ask(*client, "SET flag 1;", 1);
+
+            EXPECT_THAT(wait_for_replies(*reader, 1), ElementsAre("$-1")) << keys << ms;
+        }
+    }
+}
+
+TEST_F(RedisExpiryAcrossShards, AScriptRenewsFieldsWhoseDeadlinesAreCloserThanItsCommitTakes) {
+    const auto client = open(*other_);
+    ask(*client,
+        "EVAL for\ti=1,500\tdo\tredis.call('hsetex',KEYS[1],'px',i*10,'fields',1,i,1)end 1 k;",
+        1);
+    delay(*other_, *leader_, milliseconds(20));
+
+    ask(*client, "EVAL for\ti=1,500\tdo\tredis.call('hpersist',KEYS[1],'fields',1,i)end 2 k z;", 1);
+
+    world().run_for(seconds(6));
+    EXPECT_GT(std::stoi(ask(*client, "HLEN k;", 1).front().substr(1)), 350);
 }
 
 TEST_F(RedisExpiryAcrossShards, AScriptRenewsADeadlineThatItHasSetItself) {

@@ -354,8 +354,9 @@ bool BatchReader::apply_expiry(Part& part, std::size_t at, Moment moment) {
     if (!part.shard->is_far() && record->has_expired(part.now_ms + kClockMarginMs)) {
         const ExpiryDoubt doubt = expiry_doubt(core_, *context_, *part.shard, part.expired_ms);
         is_in_doubt = doubt.covers(*record) &&
-                      (!doubt.is_on_leader ||
-                       group.find_pending_write(keys_[next_key_ + at], record->expires_at_ms));
+                      (!doubt.is_on_leader || group.find_pending_renewal(replication::Expired::kKey,
+                                                                         keys_[next_key_ + at],
+                                                                         record->expires_at_ms));
     }
     if (is_in_doubt && (part.freshness != Freshness::kCurrent || !group.is_in_outcome())) {
         record.reset();

@@ -134,7 +134,7 @@ storage::Lookup Reads::find(Keyspace& keyspace, ByteView key, mvcc::Record* reco
         return found;
     }
     if (!group.far_core() && record->has_expired(group.now_ms())) {
-        if (!group.find_pending_write(key, record->expires_at_ms)) {
+        if (!group.find_pending_renewal(replication::Expired::kKey, key, record->expires_at_ms)) {
             *record = {};
             return storage::Lookup::kAbsent;
         }

@@ -13,6 +13,7 @@
 #include "kv/shard/internal/read_lock.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/types/keyspace_record.h"
+#include "mvcc/programs/late_renewal.h"
 #include "mvcc/table/definitions.h"
 
 namespace kvstore::kv {
@@ -20,6 +21,8 @@ namespace {
 
 // After so many conflicts, an attempt takes a read lock, and all its reads are linearizable.
 constexpr std::uint32_t kTriesWithoutReadLock = 2;
+// Attempts that are repeated to fetch all keys first. A program may use other keys each time.
+constexpr unsigned kLateFetchesMax = 2;
 // One lock that stays must not hold up the other programs of a batch for long.
 constexpr std::uint32_t kSharedTriesMax = 8;
 // A batch ends with the program that passes one of these.
@@ -64,13 +67,12 @@ public:
           keyspace_(queue.programs.front()->keyspace),
           context_{.session = std::make_shared<SessionToken>(),
                    .trace = queue.programs.front()->call->program_trace},
-          retry_(reader.proposer(), context_.deadline),
-          clock_(reader.core(), writes) {}
+          retry_(reader.proposer(), context_.deadline) {}
 
     async::Task<void> run() {
         for (;;) {
             Status why = co_await attempt();
-            if (std::exchange(needs_exact_time_, false)) {
+            if (std::exchange(must_repeat_, false)) {
                 continue;
             }
             if (why.ok()) {
@@ -216,9 +218,13 @@ private:
         // No commit validates the reads behind a table's refusal.
         source.confirms_each_read = retry_.count() >= kTriesWithoutReadLock ||
                                     (source.tables() != nullptr && !source.tables()->all.empty());
-        KVSTORE_CO_TRY(const auto leaders_ms, co_await clock_.ask_leaders(&context_, keyspace_));
         KVSTORE_CO_TRY_OK(co_await source.fetch(&keys_));
-        source.now_ms = leaders_ms.value_or(reader_.core().now_ms());
+        source.now_ms = reader_.core().now_ms();
+        if (has_near_deadline(source, source.now_ms)) {
+            auto date =
+                choose_program_date(&reader_.core(), &writes_, &context_, keyspace_, &source);
+            KVSTORE_CO_TRY(source.now_ms, co_await std::move(date));
+        }
         source.are_watched_keys_missing = are_watched_keys_missing_;
         const mvcc::RecordedRanges recorded =
             recorded_ranges_of(*reader_.core().view(), *keyspace_);
@@ -251,14 +257,18 @@ private:
             queue_.programs.front()->runs_alone = true;  // or the next one could stop it again
             co_return Status();
         }
-        KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
-        needs_exact_time_ = !clock_.was_exact_for(source, *keyspace_);
-        if (needs_exact_time_) {
-            co_return Status();
-        }
         KVSTORE_CO_TRY_OK(allowed);
+        KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         keys_ = workspace.read_keys();
         has_listed_ = source.has_listed();
+        // A key that was fetched after the time was chosen may show a later moment than the fields.
+        must_repeat_ =
+            source.has_fetched_late() &&
+            has_near_deadline(source, std::max(source.now_ms, reader_.core().now_ms())) &&
+            late_fetch_count_++ < kLateFetchesMax;
+        if (must_repeat_) {
+            co_return Status();
+        }
 
         mvcc::CommitPlan plan = workspace.plan(mvcc::Workspace::Stages::kAllowed);
         // A program that has failed is rolled back, and its streamed pages must go.
@@ -266,6 +276,9 @@ private:
             stream->complete(plan);
         }
         source.add_conditions(plan.stages, plan.command);
+        if (late_renewal_count_ >= mvcc::kLateRenewalsMax) {
+            mvcc::allow_late_renewals(plan.command);
+        }
         KVSTORE_CO_TRY_OK(co_await store(&plan, read_lock));
         co_await delete_staged_pages();
         for (Bytes& reply : replies) {
@@ -333,6 +346,11 @@ private:
         if (!committed.ok() || *committed) {
             co_return committed.status();
         }
+        const auto may_be_late = [date_ms = reader_.core().now_ms() +
+                                            kClockMarginMs](const mvcc::KeyCondition& test) {
+            return mvcc::is_renewal_due_by(test, date_ms);
+        };
+        late_renewal_count_ += std::ranges::any_of(plan->command.conditions, may_be_late) ? 1U : 0U;
         // No read shows that a watched key was created and deleted, so the shards are asked.
         const mvcc::Command check = missing_keys_of(plan->command);
         KVSTORE_CO_TRY(const bool are_missing, co_await commit(context_, &check));
@@ -438,12 +456,13 @@ private:
     bool is_shared_ = false;   // the last attempt was for several programs, even if one ran
     Markers markers_;          // of this attempt's stages, whose pages are deleted when it ends
     bool has_listed_ = false;
-    bool needs_exact_time_ = false;         // the last attempt has ended for that reason
+    bool must_repeat_ = false;  // although the last attempt had no error
+    unsigned late_fetch_count_ = 0;
+    unsigned late_renewal_count_ = 0;
     bool has_advisory_lock_ = false;        // in the last attempt, if it could
     bool are_watched_keys_missing_ = true;  // as far as is known
     std::uint64_t layout_ = 0;              // of the keyspace, when the last attempt began
     TransactionRetry retry_;
-    ProgramClock clock_;
 };
 
 }  // namespace

@@ -124,6 +124,7 @@ storage::Lookup FetchingSource::find(ByteView key, mvcc::Record& record) {
         }
     }
     if (!records_.contains(key)) {
+        has_fetched_late_ = has_fetched_late_ || !mvcc::is_page_key(key);
         const std::vector<Bytes> keys{Bytes(key)};
         if (!succeeds(fiber_->await(fetch(&keys)))) {
             return storage::Lookup::kMustWait;

@@ -39,6 +39,8 @@ public:
 
     [[nodiscard]] const Status& failure() const { return failure_; }
     [[nodiscard]] bool has_listed() const { return !listed_.empty(); }
+    // Whether a program has read a key that was not fetched before it began.
+    [[nodiscard]] bool has_fetched_late() const { return has_fetched_late_; }
     [[nodiscard]] std::uint64_t step_count() const { return steps_; }
     [[nodiscard]] bool has_passed_step_limit() const { return steps_ > step_limit; }
     [[nodiscard]] std::size_t bytes_max() const;
@@ -85,6 +87,7 @@ private:
     std::map<ShardId, std::pair<ShardHandle, Revision>> listed_;
     std::optional<mvcc::PageStream> stream_;
     bool is_streaming_ = false;
+    bool has_fetched_late_ = false;
     Bytes last_page_;  // that was fetched since streaming began
     std::size_t bytes_ = 0;
     std::uint64_t steps_ = 0;

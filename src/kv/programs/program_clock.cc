@@ -2,80 +2,91 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <utility>
+#include <vector>
 
 #include "async/all_of.h"
 #include "kv/shard/internal/read_lock.h"
 #include "kv/shard/internal/read_place.h"
 
 namespace kvstore::kv {
+namespace {
 
-async::Task<Result<std::optional<std::uint64_t>>> ProgramClock::ask_leaders(
-    const CallContext* context, KeyspaceHandle keyspace) {
-    asked_.clear();
-    std::vector<async::Task<Result<std::uint64_t>>> calls;
-    for (const Bytes& key : keys_) {
-        asked_.insert(keyspace->shard_of(key)->id());
-        calls.push_back(ask_leader(context, keyspace, key, Duration::zero()));
-    }
-    if (calls.empty()) {
-        co_return std::optional<std::uint64_t>();
-    }
-    async::Scheduler* const scheduler = &core_.env().scheduler;
-    const auto dates = co_await all_of(scheduler, std::exchange(calls, {}));
-    std::uint64_t latest_ms = 0;
-    for (const Result<std::uint64_t>& date : dates) {
-        KVSTORE_CO_TRY_OK(date.status());
-        latest_ms = std::max(latest_ms, *date);
-    }
-    // The other leaders must reach that time too.
-    for (std::size_t i = 0; i < keys_.size(); ++i) {
-        if (*dates[i] < latest_ms) {
-            const std::chrono::milliseconds lag(latest_ms - *dates[i]);
-            calls.push_back(ask_leader(context, keyspace, keys_[i], lag));
-        }
-    }
-    const auto later_dates = co_await all_of(scheduler, std::move(calls));
-    for (const Result<std::uint64_t>& date : later_dates) {
-        KVSTORE_CO_TRY_OK(date.status());
+// The date may be that of another leader.
+constexpr std::uint64_t kNearDeadlineMs = 2 * kClockMarginMs;
+
+struct LeaderClock {
+    ByteView key;               // of its shard
+    std::uint64_t date_ms = 0;  // 0: not asked yet
+};
+
+// Asks the leader for its date, once that should have reached `earliest_ms`.
+async::Task<Status> ask_leader(CoreContext* core,
+                               Writes* writes,
+                               const CallContext* context,
+                               KeyspaceHandle keyspace,
+                               LeaderClock* leader,
+                               std::uint64_t earliest_ms) {
+    if (leader->date_ms != 0) {
+        co_await core->env().clock.sleep(std::chrono::milliseconds(earliest_ms - leader->date_ms));
     }
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
-    co_return std::optional(latest_ms);
-}
-
-bool ProgramClock::was_exact_for(const FetchingSource& source, const Keyspace& keyspace) {
-    const std::size_t count = keys_.size();
-    // The time may be that of another leader.
-    for (const ByteView key : source.find_hashes_due_by(source.now_ms + (2 * kClockMarginMs))) {
-        if (asked_.insert(keyspace.shard_of(key)->id()).second) {
-            keys_.emplace_back(key);
-        }
-    }
-    return keys_.size() == count;
-}
-
-async::Task<Result<std::uint64_t>> ProgramClock::ask_leader(const CallContext* context,
-                                                            KeyspaceHandle keyspace,
-                                                            ByteView key,
-                                                            Duration pause) {
-    if (pause > Duration::zero()) {
-        co_await core_.env().clock.sleep(pause);
-    }
-    KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
-    const std::uint64_t sent_ms = core_.now_ms();
-    const auto ahead_ms = static_cast<std::uint64_t>(keyspace->shard_of(key)->group().ahead_ms());
+    const std::uint64_t sent_ms = core->now_ms();
+    const std::int64_t ahead_ms = keyspace->shard_of(leader->key)->group().ahead_ms();
     const mvcc::Command empty{
-        .conditions = {{.key = key, .condition = {.kind = mvcc::ConditionKind::kPresent}}}};
-    const auto outcome = co_await writes_.execute_in_keyspace(context, keyspace, &empty);
-    // Programs that only read still work then, and the leader takes no renewals either.
-    if (outcome.status().code() == Code::kDiskFull) {
-        co_return sent_ms;
-    }
+        .conditions = {{.key = leader->key, .condition = {.kind = mvcc::ConditionKind::kPresent}}}};
+    const auto outcome = co_await writes->execute_in_keyspace(context, keyspace, &empty);
     KVSTORE_CO_TRY_OK(outcome.ok() ? Status() : as_harmless(outcome.status()));
     // Without a replica, this node does not know how far the shard's time is from the date.
-    co_return std::clamp(outcome->stamp.milliseconds() - ahead_ms,
-                         sent_ms - kClockMarginMs,
-                         std::max(sent_ms, core_.now_ms()) + kClockMarginMs);
+    leader->date_ms =
+        std::clamp(outcome->stamp.milliseconds() - static_cast<std::uint64_t>(ahead_ms),
+                   sent_ms - kClockMarginMs,
+                   std::max(sent_ms, core->now_ms()) + kClockMarginMs);
+    co_return Status();
+}
+
+}  // namespace
+
+bool has_near_deadline(const FetchingSource& source, std::uint64_t date_ms) {
+    return !source.find_hashes_due_by(date_ms + kNearDeadlineMs).empty();
+}
+
+async::Task<Result<std::uint64_t>> choose_program_date(CoreContext* core,
+                                                       Writes* writes,
+                                                       const CallContext* context,
+                                                       KeyspaceHandle keyspace,
+                                                       const FetchingSource* source) {
+    std::map<ShardId, LeaderClock> leaders;
+    std::uint64_t date_ms = core->now_ms();
+    // The first round finds the latest date. In the second, the other leaders reach it.
+    for (const bool is_first : {true, false}) {
+        KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+        for (const ByteView key : source->find_hashes_due_by(date_ms + kNearDeadlineMs)) {
+            leaders.try_emplace(keyspace->shard_of(key)->id(), LeaderClock{.key = key});
+        }
+        std::vector<async::Task<Status>> calls;
+        for (auto& [id, leader] : leaders) {
+            if (leader.date_ms < date_ms) {
+                calls.push_back(ask_leader(core, writes, context, keyspace, &leader, date_ms));
+            }
+        }
+        if (calls.empty()) {
+            break;
+        }
+        const auto asked = co_await all_of(&core->env().scheduler, std::move(calls));
+        for (const Status& status : asked) {
+            KVSTORE_CO_TRY_OK(status);
+        }
+        if (is_first) {
+            date_ms = 0;
+            for (const auto& [id, leader] : leaders) {
+                date_ms = std::max(date_ms, leader.date_ms);
+            }
+        }
+    }
+    KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+    co_return date_ms;
 }
 
 }  // namespace kvstore::kv

@@ -148,10 +148,10 @@ Status renewal_is_pending() {
             "committed yet; try again"};
 }
 
-// A write that is stamped before `before_ms` may renew the key, or one of its fields.
 struct DoubtfulKey {
+    replication::Expired what;
     ByteView key;
-    std::uint64_t before_ms = 0;
+    std::uint64_t expired_ms = 0;
 };
 
 Result<std::vector<DoubtfulKey>> find_doubtful_keys(storage::View& view,
@@ -163,10 +163,14 @@ Result<std::vector<DoubtfulKey>> find_doubtful_keys(storage::View& view,
     for (const Bytes& key : keys) {
         mvcc::Record record;
         KVSTORE_TRY(const storage::Lookup found, records.find(view, key, record));
+        if (found == storage::Lookup::kFound && doubt.covers(record)) {
+            doubtful.push_back({.what = replication::Expired::kKey,
+                                .key = key,
+                                .expired_ms = record.expires_at_ms});
+        }
         if (found == storage::Lookup::kFound && doubt.covers_fields(record)) {
-            doubtful.push_back({.key = key, .before_ms = doubt.until_ms});
-        } else if (found == storage::Lookup::kFound && doubt.covers(record)) {
-            doubtful.push_back({.key = key, .before_ms = record.expires_at_ms});
+            doubtful.push_back(
+                {.what = replication::Expired::kFields, .key = key, .expired_ms = doubt.until_ms});
         }
     }
     return doubtful;
@@ -175,8 +179,8 @@ Result<std::vector<DoubtfulKey>> find_doubtful_keys(storage::View& view,
 // Later writes get later stamps, so they do not prolong the wait.
 async::Task<Status> wait_for_renewals(const LocalRead* here, std::vector<DoubtfulKey> keys) {
     TransactionRetry retry(here->client().proposer(), here->context().deadline);
-    for (const auto& [key, before_ms] : keys) {
-        while (here->replica().find_pending_write(key, before_ms)) {
+    for (const auto& [what, key, expired_ms] : keys) {
+        while (here->replica().find_pending_renewal(what, key, expired_ms)) {
             KVSTORE_CO_TRY_OK(co_await retry.pause(renewal_is_pending()));
             KVSTORE_CO_TRY_OK(check_is_here(*here->shard()));
         }

@@ -173,8 +173,8 @@ public:
     // `log` has the changes since the key's last header. Null: they are not known.
     void put_header(
         ByteView key, ValueKind kind, Bytes header, Header how, const collection::ElementLog* log);
-    // A field of the hash at the key was to expire at `deadline_ms`, and now lasts longer. A command
-    // across shards then fails if it is applied too late for that.
+    // A field of the hash at the key was to expire at `deadline_ms`, and now lasts longer. The command
+    // then fails if it is too late for that (late_renewal.h), and reads of that field wait for it.
     void note_renewal(ByteView key, std::uint64_t deadline_ms);
     // To be called before a collection at the key is changed.
     void prepare_write(ByteView key, collection::Collection& collection) const {

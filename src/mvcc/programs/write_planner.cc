@@ -128,7 +128,7 @@ private:
             }
             plan_.command.conditions.push_back({.key = entry.key, .condition = test});
             if (entry.renewed_deadline_ms != 0 && entry.last != nullptr &&
-                setting_.is_across_shards && setting_.level >= kBeforeDateLevel) {
+                setting_.level >= kBeforeDateLevel) {
                 plan_.command.conditions.push_back(
                     {.key = entry.key,
                      .condition = {.kind = ConditionKind::kBeforeDate,

@@ -32,24 +32,20 @@ bool try_hide_expired_fields(KeyCall& call, ByteView key, collection::Table& tab
     }
     const kv::KeyspaceShard& shard = *call.keyspace()->shard_of(key);
     const std::uint64_t now_ms = access::Access::date_ms(*call.keyspace(), key);
-    replication::Group& group = shard.group();
     const std::uint64_t size = table.size();
-    if (shard.is_far() || !group.can_read_now() || call.client().has_queued_reads()) {
+    if (shard.is_far() || !shard.group().can_read_now() || call.client().has_queued_reads()) {
         table.hide_due(now_ms + access::Access::kLeaderAheadMsMax);
-        if (table.size() < size || group.readable_index() == kvstore::Index()) {
+        if (table.size() < size || shard.group().readable_index() == kvstore::Index()) {
             return false;
         }
     }
     table.hide_due(now_ms);
-    const std::uint64_t size_now = table.size();
-    const std::optional<std::uint64_t> written_ms =
-        size_now < size ? group.find_pending_write(key, group.now_ms()) : std::nullopt;
-    if (!written_ms) {
-        return true;
+    const std::optional<std::uint64_t> renewed_ms =
+        table.size() < size ? access::Access::find_field_renewal(shard, key) : std::nullopt;
+    if (renewed_ms) {
+        table.hide_due(*renewed_ms);
     }
-    // That write may renew the fields that have expired since.
-    table.hide_due(*written_ms - static_cast<std::uint64_t>(group.ahead_ms()));
-    return table.size() == size_now || group.is_in_outcome();
+    return !renewed_ms || shard.group().is_in_outcome();
 }
 
 }  // namespace

@@ -225,7 +225,7 @@ void ShardServer::read(Group* group, const Queue* turn, Decoder keys, const env:
         storage::Lookup found = group->find(key, /*now_ms=*/0, &record);
         // It cannot wait for a write that may renew the key, so it takes effect before that write.
         if (found == storage::Lookup::kFound && record.has_expired(now_ms) &&
-            !group->find_pending_write(key, record.expires_at_ms)) {
+            !group->find_pending_renewal(Expired::kKey, key, record.expires_at_ms)) {
             found = storage::Lookup::kAbsent;
             record = {};
         }

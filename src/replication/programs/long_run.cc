@@ -7,6 +7,7 @@
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/late_renewal.h"
 #include "replication/programs/long_programs.h"
 #include "replication/programs/staged_replies.h"
 #include "replication/replica/awaited_proposal.h"
@@ -23,8 +24,6 @@ constexpr unsigned kViewsMax = 3;
 constexpr unsigned kAttemptsWithKeysMax = 5;
 // It also locks all keys after so many have made it wait for a round of the log.
 constexpr unsigned kKeyWaitsMax = 256;
-// Attempts that are dropped for a late renewal. A program that renews many keys may have one each time.
-constexpr unsigned kLateRenewalsMax = 2;
 // Long enough for the senders of refused batches to try again.
 constexpr Duration kLockingPause = std::chrono::milliseconds(50);
 constexpr std::uint64_t kStepsOfKey = 100;
@@ -156,10 +155,12 @@ std::optional<mvcc::Command> LongRun::end_attempt(ByteView kept_replies) {
         return std::nullopt;
     }
     // The program's time has stood still, but other clients may have seen the key expire.
-    if (workspace_->has_late_renewal(place_.group.now_ms()) &&
-        late_renewal_count_++ < kLateRenewalsMax) {
-        reader_.note(outdated_status());
-        return std::nullopt;
+    if (workspace_->has_late_renewal(place_.group.now_ms())) {
+        if (late_renewal_count_++ < mvcc::kLateRenewalsMax) {
+            reader_.note(outdated_status());
+            return std::nullopt;
+        }
+        mvcc::allow_late_renewals(plan_.command);
     }
     return std::move(plan_.command);
 }

@@ -9,6 +9,7 @@
 #include "env/timer.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
+#include "mvcc/programs/late_renewal.h"
 #include "mvcc/programs/revision_break.h"
 #include "replication/host.h"
 #include "replication/long_command.h"
@@ -673,6 +674,10 @@ Status ProgramQueue::log(BatchPtr& batch, Bytes replies, mvcc::Command command) 
     if (shared_.level < mvcc::kRevisionBreakLevel &&
         !group_.shard().allows(mvcc::kRevisionBreakLevel)) {
         mvcc::remove_revision_breaks(command);
+    }
+    // After a step of the wall clock, the shard's date differs from the leader's for a moment.
+    if (batch->conflicts >= mvcc::kLateRenewalsMax) {
+        mvcc::allow_late_renewals(command);
     }
     // A retry can read again. A repeat has no replies yet.
     if (!command.operations.empty() || batch->is_always_logged || replies.empty()) {

@@ -106,8 +106,8 @@ public:
     async::Task<Result<Index>> wait_until_fresh(ReadPoint point) override;
     [[nodiscard]] const PublishedConsensus& own_consensus() const override;
     [[nodiscard]] Index readable_index() const override;
-    [[nodiscard]] std::optional<std::uint64_t> find_pending_write(ByteView key,
-                                                                  std::uint64_t before_ms) override;
+    [[nodiscard]] std::optional<std::uint64_t> find_pending_renewal(
+        Expired what, ByteView key, std::uint64_t expired_ms) override;
     [[nodiscard]] bool is_in_outcome() const override { return apply_.is_in_outcome(); }
     [[nodiscard]] Duration staleness() const override;
     async::Task<Status> wait_applied(Revision revision, async::Deadline deadline) override;

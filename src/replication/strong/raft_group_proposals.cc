@@ -10,7 +10,7 @@
 #include "replication/long_command.h"
 #include "replication/planted_bugs.h"
 #include "replication/replica/expiry_times.h"
-#include "replication/replica/write_search.h"
+#include "replication/replica/renewal_search.h"
 #include "replication/strong/raft_group.h"
 #include "replication/strong/table_room.h"
 
@@ -239,8 +239,10 @@ bool RaftGroup::may_run_out(const txn::Claim& claim) {
            record.expires_at_ms != 0;
 }
 
-std::optional<std::uint64_t> RaftGroup::find_pending_write(ByteView key, std::uint64_t before_ms) {
-    WriteSearch search(key, before_ms);
+std::optional<std::uint64_t> RaftGroup::find_pending_renewal(Expired what,
+                                                             ByteView key,
+                                                             std::uint64_t expired_ms) {
+    RenewalSearch search(what, key, expired_ms, ahead_ms());
     const auto search_entry = [&search](const raft::Entry* entry, std::size_t count_max) {
         if (entry != nullptr && entry->kind == raft::EntryKind::kCommand) {
             search.search(peek_command(entry->data.view()), count_max);

@@ -90,7 +90,7 @@ struct ExpiryDoubt {
     std::uint64_t after_ms = 0;
     std::uint64_t until_ms = 0;
     std::int64_t ahead_ms = 0;  // of these times, over the date
-    // The leader resolves it by LocalReplica::find_pending_write(). A follower asks the leader.
+    // The leader resolves it by LocalReplica::find_pending_renewal(). A follower asks the leader.
     bool is_on_leader = false;
 };
 

@@ -53,9 +53,10 @@ public:
     [[nodiscard]] Index readable_index() const override {
         return replica_ != nullptr ? replica_->readable_index() : Index();
     }
-    [[nodiscard]] std::optional<std::uint64_t> find_pending_write(
-        ByteView key, std::uint64_t before_ms) override {
-        return replica_ != nullptr ? replica_->find_pending_write(key, before_ms) : std::nullopt;
+    [[nodiscard]] std::optional<std::uint64_t> find_pending_renewal(
+        Expired what, ByteView key, std::uint64_t expired_ms) override {
+        return replica_ != nullptr ? replica_->find_pending_renewal(what, key, expired_ms)
+                                   : std::nullopt;
     }
     [[nodiscard]] bool is_in_outcome() const override {
         return replica_ != nullptr && replica_->is_in_outcome();

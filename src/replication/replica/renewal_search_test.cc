@@ -1,4 +1,4 @@
-#include "replication/replica/write_search.h"
+#include "replication/replica/renewal_search.h"
 
 #include <gtest/gtest.h>
 
@@ -23,12 +23,12 @@ std::optional<std::uint64_t> find_write(ByteView command,
                                         ByteView key,
                                         std::uint64_t before_ms = 100,
                                         std::size_t count_max = SIZE_MAX) {
-    WriteSearch search(key, before_ms);
+    RenewalSearch search(Expired::kKey, key, before_ms, /*ahead_ms=*/0);
     search.search(command, count_max);
     return search.found_ms();
 }
 
-TEST(WriteSearch, FindsTheKeysOfBothBranchesButNotThoseOfConditionsOrValues) {
+TEST(RenewalSearch, FindsTheKeysOfBothBranchesButNotThoseOfConditionsOrValues) {
     const Bytes command = encoded(
         {.stamp = at_ms(10),
          .conditions = {{.key = "tested", .condition = {.kind = mvcc::ConditionKind::kPresent}}},
@@ -42,7 +42,7 @@ TEST(WriteSearch, FindsTheKeysOfBothBranchesButNotThoseOfConditionsOrValues) {
     EXPECT_EQ(find_write(command, "put", /*before_ms=*/10), std::nullopt);
 }
 
-TEST(WriteSearch, SkipsTheAppliedCommandsOfABundleAndThoseThatAreTooLate) {
+TEST(RenewalSearch, SkipsTheAppliedCommandsOfABundleAndThoseThatAreTooLate) {
     const mvcc::Operation put{.kind = kPut, .key = "k", .argument = "v"};
     Bytes room(1000, '\0');
     mvcc::BundleWriter writer(room.data());
@@ -56,8 +56,26 @@ TEST(WriteSearch, SkipsTheAppliedCommandsOfABundleAndThoseThatAreTooLate) {
     EXPECT_EQ(find_write(bundle, "k", /*before_ms=*/30, /*count_max=*/2), std::nullopt);
 }
 
-TEST(WriteSearch, GoesOnAfterTheEmptyEntryOfANewLeader) {
-    WriteSearch search("k", /*before_ms=*/100);
+TEST(RenewalSearch, FindsOnlyTheRenewalOfAFieldThatHasExpired) {
+    const mvcc::Condition renewal{.kind = mvcc::ConditionKind::kBeforeDate,
+                                  .revision = Revision(50)};
+    const Bytes command = encoded(
+        {.stamp = at_ms(1010),
+         .conditions = {{.key = "renewed", .condition = renewal}},
+         .operations = {{.kind = kPut, .key = "renewed"}, {.kind = kPut, .key = "written"}}});
+    const auto find = [&](ByteView key, std::uint64_t expired_ms) {
+        RenewalSearch search(Expired::kFields, key, expired_ms, /*ahead_ms=*/1000);
+        search.search(command);
+        return search.found_ms();
+    };
+
+    EXPECT_EQ(find("renewed", 1050), 1010U);
+    EXPECT_EQ(find("renewed", 1049), std::nullopt);
+    EXPECT_EQ(find("written", 1050), std::nullopt);
+}
+
+TEST(RenewalSearch, GoesOnAfterTheEmptyEntryOfANewLeader) {
+    RenewalSearch search(Expired::kKey, "k", /*expired_ms=*/100, /*ahead_ms=*/0);
 
     search.search({});
 
