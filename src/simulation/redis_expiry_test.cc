@@ -105,7 +105,7 @@ TEST_P(RedisExpiry, AReadOfAnExpiredKeyDoesNotWaitForOtherWrites) {
 
 TEST_P(RedisExpiry, AReadOfAHashWithAnExpiredFieldDoesNotWaitForWritesOfOtherFields) {
     const auto writer = connect(leader());
-    const auto reader = connect(follower());
+    const auto reader = connect(leader());
     send_before_deadline(*writer, kExpiringField, "HSET k other w;");
 
     EXPECT_THAT(ask(*reader, "HGET k f;", 1), ElementsAre("$-1"));

@@ -149,6 +149,10 @@ Status renewal_is_pending() {
 }
 
 struct DoubtfulKey {
+    [[nodiscard]] bool may_be_renewed(replication::LocalReplica& replica) const {
+        return replica.find_pending_renewal(what, key, expired_ms).has_value();
+    }
+
     replication::Expired what;
     ByteView key;
     std::uint64_t expired_ms = 0;
@@ -179,8 +183,8 @@ Result<std::vector<DoubtfulKey>> find_doubtful_keys(storage::View& view,
 // Later writes get later stamps, so they do not prolong the wait.
 async::Task<Status> wait_for_renewals(const LocalRead* here, std::vector<DoubtfulKey> keys) {
     TransactionRetry retry(here->client().proposer(), here->context().deadline);
-    for (const auto& [what, key, expired_ms] : keys) {
-        while (here->replica().find_pending_renewal(what, key, expired_ms)) {
+    for (const DoubtfulKey& key : keys) {
+        while (key.may_be_renewed(here->replica())) {
             KVSTORE_CO_TRY_OK(co_await retry.pause(renewal_is_pending()));
             KVSTORE_CO_TRY_OK(check_is_here(*here->shard()));
         }
@@ -265,6 +269,14 @@ async::Task<Status> LocalRead::read_view(const std::vector<Bytes>* keys, ViewRea
             co_return done.ok() ? shard_->check_not_gone() : done;
         }
         KVSTORE_CO_TRY_OK(check_is_here(*shard_));
+        // A program then joins the leader's queue. The reads of a pipeline share one commit there,
+        // but would each wait for another renewal here.
+        if (call_.policy().target == ReadPolicy::Target::kLocalOnly &&
+            std::ranges::any_of(doubtful,
+                                [this](auto key) { return key.may_be_renewed(replica()); })) {
+            needs_other_node_ = true;
+            co_return done;
+        }
         KVSTORE_CO_TRY_OK(co_await wait_for_renewals(this, std::exchange(doubtful, {})));
     }
 }
