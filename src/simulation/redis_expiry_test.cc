@@ -169,7 +169,7 @@ TEST_P(RedisExpiry, ALongScriptDoesNotRenewWhatHasExpiredWhileItRan) {
     }
 }
 
-// Database 1 has the keys "k" and "z" in two shards.
+// Database 1 has the keys "k", "mark" and "z" in three shards.
 class RedisExpiryAcrossShards : public RedisCluster {
 protected:
     static constexpr std::string_view kReadField =
@@ -177,12 +177,19 @@ protected:
 
     RedisExpiryAcrossShards() {
         Member& first = fleet().at(0);
-        auto creating = first.node->kv().catalog().create({}, "redis/1", {}, {"m"});
+        auto creating = first.node->kv().catalog().create({}, "redis/1", {}, {"m", "y"});
         EXPECT_TRUE(world().block_on(*first.host, std::move(creating)).ok());
         world().run_for(seconds(20));
-        const ShardId shard = first.node->kv().keyspaces().find("redis/1")->shard_of("k")->id();
+        const kv::KeyspaceHandle keyspace = first.node->kv().keyspaces().find("redis/1");
         for (const auto& member : fleet().members()) {
-            (member->node->kv().host().standing(shard).is_leader ? leader_ : other_) = member.get();
+            const auto leads_key = [&](ByteView key) {
+                return member->node->kv().host().standing(keyspace->shard_of(key)->id()).is_leader;
+            };
+            if (leads_key("k")) {
+                leader_ = member.get();
+            } else if (!leads_key("mark")) {
+                other_ = member.get();
+            }
         }
     }
 
@@ -207,7 +214,7 @@ protected:
     }
 
     Member* leader_ = nullptr;  // of "k"
-    Member* other_ = nullptr;
+    Member* other_ = nullptr;   // leads neither "k" nor "mark"
 };
 
 TEST_F(RedisExpiryAcrossShards, AScriptDoesNotMissAFieldThatIsRenewedInTime) {
@@ -262,22 +269,24 @@ TEST_F(RedisExpiryAcrossShards, AScriptDoesNotRenewAFieldThatHasExpiredBeforeIts
     EXPECT_THAT(outcomes, Contains(":-2"));
 }
 
-// The flag is set only after the field has expired. A slow link keeps the script's reads apart.
+// The mark is set only after the field has expired. Slow links keep the script's reads apart.
 TEST_F(RedisExpiryAcrossShards, AScriptDoesNotSeeAFieldTogetherWithAWriteFromAfterItsDeadline) {
     const auto client = open(*leader_);
     const auto reader = open(*other_);
-    delay(*other_, *leader_, milliseconds(8));
+    for (const auto& member : fleet().members()) {
+        delay(*other_, *member, milliseconds(12));
+    }
     const std::string script =
-        "EVAL local\tv=redis.call('hget',KEYS[1],'f')return(v)and(redis.call('get','flag'))";
-    for (const std::string keys : {" 3 k z flag;", " 2 k z;"}) {
-        for (int ms = 150; ms < 200; ms += 2) {
-            ask(*client, "DEL flag;", 1);
+        "EVAL local\tv=redis.call('hget',KEYS[1],'f')return(v)and(redis.call('get','mark'))";
+    for (const std::string keys : {" 3 k z mark;", " 2 k z;"}) {
+        for (int ms = 130; ms < 200; ms += 2) {
+            ask(*client, "DEL mark;", 1);
             write_field(*client);
             world().run_for(milliseconds(ms));
             reader->send(redis_arrays(script + keys));
             while (ask(*client, "HGET k f;", 1).front() == "v") {
             }
-            ask(*client, "SET flag 1;", 1);
+            ask(*client, "SET mark 1;", 1);
 
             EXPECT_THAT(wait_for_replies(*reader, 1), ElementsAre("$-1")) << keys << ms;
         }
