@@ -370,6 +370,21 @@ TEST_F(RedisSplit, WithoutAMajorityAMultiOfReadsAcrossShardsFailsAsSoonAsARead) 
     }
 }
 
+TEST_F(RedisSplit, AMultiOfReadsThatHasFailedDoesNotDelayTheNextScript) {
+    Member& lonely = fleet().at(0);
+    world().block_on(*lonely.host, split_in_the_middle(&lonely));
+    world().run_for(seconds(20));
+    const auto client = connect(lonely);
+    ask(*client, "SELECT 1;MULTI;HGET h f;HGET y f;", 4);
+    cut_off(lonely);
+    ASSERT_THAT(ask(*client, "EXEC;", 1), ElementsAre(StartsWith("-")));
+    const MonotonicTime began = world().now();
+
+    EXPECT_THAT(ask(*client, "EVAL_RO return(1) 2 h y;", 1), ElementsAre(StartsWith("-")));
+
+    EXPECT_LT(world().now() - began, seconds(20));
+}
+
 TEST_F(RedisSplit, ANodeWithAnOldMapDoesNotHideASessionsWrite) {
     EXPECT_FALSE(session_misses_its_write());
 }

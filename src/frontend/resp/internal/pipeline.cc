@@ -618,6 +618,7 @@ bool Pipeline::give_up_first(const Status& why) {
     if (std::exchange(slot.program().is_counted, false)) {
         on_program_done();
     }
+    slot.program().is_withdrawn = true;  // or later programs would wait behind its retries
     slot.next = nullptr;
     slot.session = nullptr;
     first_->on_read_failed(why);
