@@ -93,9 +93,7 @@ bool Table::erase(ByteView name) {
         if (is_hidden(name) || !elements_.find(name)) {
             return false;
         }
-        const std::uint64_t renewed_ms = first_renewed_ms_;
         replace_deadline(name, 0);
-        first_renewed_ms_ = renewed_ms;
     }
     return erase_element(name);
 }

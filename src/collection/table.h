@@ -66,7 +66,8 @@ public:
     }
     // Requires: find() finds the element; as put().
     void set_deadline(ByteView name, std::uint64_t deadline_ms);
-    // The earliest deadline that put() or set_deadline() has postponed or removed; 0: none.
+    // The earliest deadline that was postponed or removed before it was due; 0: none. An erased
+    // element counts too, since it may be added again.
     [[nodiscard]] std::uint64_t first_renewed_ms() const { return first_renewed_ms_; }
     // Erases hidden elements, the earliest first. Returns: how many.
     std::uint64_t erase_due(std::uint64_t count_max);

@@ -101,11 +101,10 @@ testing::Stored<Table> table_with_deadlines(std::uint64_t count, NodeSizes sizes
     return stored;
 }
 
-TEST(TableDeadlines, OnlyALongerLifeOfAVisibleFieldIsARenewal) {
+TEST(TableDeadlines, OnlyALaterOrRemovedDeadlineOfAVisibleFieldIsARenewal) {
     table_with_deadlines(9, {}).change([](Table& table) {
         table.hide_due(1);
         table.put("1", "was hidden");
-        table.erase("2");
         table.put("3", "same deadline", 3);
         table.set_deadline("5", 4);
         EXPECT_EQ(table.first_renewed_ms(), 0U);
@@ -114,6 +113,9 @@ TEST(TableDeadlines, OnlyALongerLifeOfAVisibleFieldIsARenewal) {
         table.put("7", "no deadline");
         table.set_deadline("9", 0);
         EXPECT_EQ(table.first_renewed_ms(), 7U);
+
+        table.erase("2");
+        EXPECT_EQ(table.first_renewed_ms(), 2U);
     });
 }
 

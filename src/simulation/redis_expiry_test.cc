@@ -85,6 +85,20 @@ TEST_P(RedisExpiry, AReadWaitsForARenewalThatIsBeingCommitted) {
     }
 }
 
+TEST_P(RedisExpiry, AReadWaitsForAScriptThatWritesAFieldAnew) {
+    const auto writer = connect(leader());
+    const auto reader = connect(follower());
+    for (const std::string_view remove : {"'del','k'", "'hdel','k','f'"}) {
+        send_before_deadline(*writer,
+                             kExpiringField,
+                             "EVAL local\tn=redis.call(" + std::string(remove) +
+                                 ")redis.call('hset','k','f','v')return(n) 1 k;");
+
+        EXPECT_THAT(ask(*reader, "HGET k f;", 1), ElementsAre("v")) << remove;
+        EXPECT_THAT(wait_for_replies(*writer, 1), ElementsAre(":1"));
+    }
+}
+
 TEST_P(RedisExpiry, AKeyStaysExpiredIfThePendingWriteDoesNotRenewIt) {
     const auto writer = connect(leader());
     send_before_deadline(*writer, kExpiringKey, "APPEND k w;");

@@ -732,13 +732,13 @@ std::size_t Workspace::byte_count() const {
 }
 
 bool Workspace::has_late_renewal(std::uint64_t now_ms) const {
-    const std::uint64_t date_ms = now_ms - static_cast<std::uint64_t>(buffer_->setting.ahead_ms);
-    return std::ranges::any_of(buffer_->entries(), [=](const WriteBuffer::Entry& entry) {
-        if (!entry.base || entry.last == nullptr || !entry.last->record) {
-            return false;
-        }
-        return (entry.base->has_expired(now_ms) && !entry.last->record->has_expired(now_ms)) ||
-               (entry.renewed_deadline_ms != 0 && entry.renewed_deadline_ms <= date_ms);
+    const std::uint64_t due_ms = now_ms - static_cast<std::uint64_t>(buffer_->setting.ahead_ms);
+    return std::ranges::any_of(buffer_->entries(), [&](const WriteBuffer::Entry& entry) {
+        const bool is_back = entry.base && entry.base->has_expired(now_ms) &&
+                             entry.last != nullptr && entry.last->record &&
+                             !entry.last->record->has_expired(now_ms);
+        const std::uint64_t renewed_ms = entry.first_renewed_ms(date_ms());
+        return is_back || (renewed_ms != 0 && renewed_ms <= due_ms);
     });
 }
 

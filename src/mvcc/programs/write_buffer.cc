@@ -4,7 +4,9 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "collection/header.h"
 #include "mvcc/page_key.h"
+#include "mvcc/table/row_reader.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -38,6 +40,18 @@ void view_own_value(WriteBuffer::Write& write) {
 }
 
 }  // namespace
+
+std::uint64_t WriteBuffer::Entry::first_renewed_ms(std::uint64_t date_ms) const {
+    if (!base || last == nullptr || !has_expiring_fields(*base)) {
+        return 0;
+    }
+    // A hash that is deleted and written again, or replaced, reports no renewal of its own.
+    const std::uint64_t first_ms = collection::next_deadline_of(base->value);
+    const bool has_other_first =
+        last->record && (!has_expiring_fields(*last->record) ||
+                         collection::next_deadline_of(last->record->value) != first_ms);
+    return first_ms > date_ms && has_other_first ? first_ms : renewed_deadline_ms;
+}
 
 WriteBuffer::Entry& WriteBuffer::add(const HashedKey& key) {
     HashedKey own = key;

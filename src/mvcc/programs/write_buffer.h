@@ -47,6 +47,10 @@ public:
         std::uint64_t program = 0;  // that changed it last
     };
     struct Entry {
+        // The earliest deadline of a field that the writes may have renewed; 0: none. `date_ms` is
+        // the time of their program.
+        [[nodiscard]] std::uint64_t first_renewed_ms(std::uint64_t date_ms) const;
+
         ByteView key;
         std::optional<Record> base;
         bool was_read = false;    // the base is known

@@ -110,6 +110,8 @@ private:
     };
 
     void add_conditions() {
+        const std::uint64_t date_ms =
+            setting_.now_ms - static_cast<std::uint64_t>(setting_.ahead_ms);
         plan_.command.conditions.reserve(std::min(buffer_.entries().size(), kReservedMax));
         for (const WriteBuffer::Entry& entry : buffer_.entries()) {
             if (!entry.was_read || is_page_key(entry.key) ||
@@ -127,12 +129,12 @@ private:
                         .revision = Revision(base ? fingerprint_of(*base) : 0)};
             }
             plan_.command.conditions.push_back({.key = entry.key, .condition = test});
-            if (entry.renewed_deadline_ms != 0 && entry.last != nullptr &&
-                setting_.level >= kBeforeDateLevel) {
+            const std::uint64_t renewed_ms = entry.first_renewed_ms(date_ms);
+            if (renewed_ms != 0 && setting_.level >= kBeforeDateLevel) {
                 plan_.command.conditions.push_back(
                     {.key = entry.key,
                      .condition = {.kind = ConditionKind::kBeforeDate,
-                                   .revision = Revision(entry.renewed_deadline_ms)}});
+                                   .revision = Revision(renewed_ms)}});
             }
         }
     }
