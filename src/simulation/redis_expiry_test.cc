@@ -85,7 +85,7 @@ TEST_P(RedisExpiry, AReadWaitsForARenewalThatIsBeingCommitted) {
     }
 }
 
-TEST_P(RedisExpiry, AReadWaitsForAScriptThatWritesAFieldAnew) {
+TEST_P(RedisExpiry, AReadWaitsForAScriptThatDeletesAndWritesAField) {
     const auto writer = connect(leader());
     const auto reader = connect(follower());
     for (const std::string_view remove : {"'del','k'", "'hdel','k','f'"}) {

@@ -270,15 +270,7 @@ private:
             co_return Status();
         }
 
-        mvcc::CommitPlan plan = workspace.plan(mvcc::Workspace::Stages::kAllowed);
-        // A program that has failed is rolled back, and its streamed pages must go.
-        if (const auto& stream = source.stream(); stream && workspace.has_writes()) {
-            stream->complete(plan);
-        }
-        source.add_conditions(plan.stages, plan.command);
-        if (late_renewal_count_ >= mvcc::kLateRenewalsMax) {
-            mvcc::allow_late_renewals(plan.command);
-        }
+        const mvcc::CommitPlan plan = plan_commit(source, workspace);
         KVSTORE_CO_TRY_OK(co_await store(&plan, read_lock));
         co_await delete_staged_pages();
         for (Bytes& reply : replies) {
@@ -325,6 +317,20 @@ private:
         }
         size_ = replies.size();
         return allowed;
+    }
+
+    [[nodiscard]] mvcc::CommitPlan plan_commit(const FetchingSource& source,
+                                               const mvcc::Workspace& workspace) const {
+        mvcc::CommitPlan plan = workspace.plan(mvcc::Workspace::Stages::kAllowed);
+        // A program that has failed is rolled back, and its streamed pages must go.
+        if (const auto& stream = source.stream(); stream && workspace.has_writes()) {
+            stream->complete(plan);
+        }
+        source.add_conditions(plan.stages, plan.command);
+        if (late_renewal_count_ >= mvcc::kLateRenewalsMax) {
+            mvcc::allow_late_renewals(plan.command);
+        }
+        return plan;
     }
 
     // Errors: kLocked: a condition did not hold. Those of a write.
