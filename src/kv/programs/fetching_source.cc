@@ -3,10 +3,9 @@
 #include <algorithm>
 
 #include "async/all_of.h"
-#include "collection/header.h"
 #include "kv/shard/key_requests.h"
 #include "mvcc/page_key.h"
-#include "mvcc/table/row_reader.h"
+#include "mvcc/programs/field_timers.h"
 #include "replication/replica/expiry_times.h"
 
 namespace kvstore::kv {
@@ -58,8 +57,8 @@ std::vector<ByteView> FetchingSource::find_hashes_due_by(std::uint64_t date_ms) 
         }
         mvcc::Record record = found->record;
         record.value = found->value;
-        if (mvcc::has_expiring_fields(record) &&
-            collection::next_deadline_of(record.value) <= date_ms) {
+        const std::uint64_t deadline_ms = mvcc::field_deadline_of(record);
+        if (deadline_ms != 0 && deadline_ms <= date_ms) {
             keys.push_back(key);
         }
     }

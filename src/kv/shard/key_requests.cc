@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "kv/shard/local_read.h"
-#include "mvcc/table/row_reader.h"
 #include "replication/host/shown_end.h"
 
 namespace kvstore::kv {

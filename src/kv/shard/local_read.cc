@@ -13,7 +13,6 @@
 #include "kv/shard/transaction_requests.h"
 #include "mvcc/claims.h"
 #include "mvcc/ledger/ledger.h"
-#include "mvcc/table/row_reader.h"
 
 namespace kvstore::kv {
 namespace {

@@ -24,10 +24,15 @@ inline constexpr ByteView kTimerPrefix = "\xff\xff\xff\xff\xff\xff\xff\xff";
 // Above every timer that can become due.
 inline constexpr ByteView kTimersEnd = "\xff\xff\xff\xff\xff\xff\xff\xff\xff";
 
+// The first deadline of a hash's fields; 0: it has none, or is no hash.
+[[nodiscard]] inline std::uint64_t field_deadline_of(const Record& record) noexcept {
+    return record.kind == ValueKind::kHash ? collection::next_deadline_of(record.value) : 0;
+}
+
 // The deadline of a record's timer; 0: it has none.
 [[nodiscard]] inline std::uint64_t timer_of(const Record& record) noexcept {
     if (record.kind == ValueKind::kHash) {
-        return collection::next_deadline_of(record.value);
+        return field_deadline_of(record);
     }
     return is_collection(record.kind) && collection::has_dropped_pages(record.value) ? 1 : 0;
 }

@@ -19,6 +19,7 @@
 #include "mvcc/link/link_rules.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/programs/element_records.h"
+#include "mvcc/programs/field_timers.h"
 #include "mvcc/programs/staged_pages.h"
 #include "mvcc/programs/write_buffer.h"
 #include "mvcc/programs/write_planner.h"
@@ -359,7 +360,7 @@ Level Workspace::level() const {
 }
 
 std::uint64_t Workspace::date_ms() const {
-    return buffer_->setting.now_ms - static_cast<std::uint64_t>(buffer_->setting.ahead_ms);
+    return buffer_->setting.date_of(buffer_->setting.now_ms);
 }
 
 std::uint64_t Workspace::age_ms(const Record& record) const {
@@ -572,11 +573,13 @@ void Workspace::put_header(
 
 void Workspace::note_renewal(ByteView key, std::uint64_t deadline_ms) {
     WriteBuffer::Entry* const entry = buffer_->load(key);
-    if (entry == nullptr || !entry->base || !has_expiring_fields(*entry->base)) {
+    const std::uint64_t stored_ms =
+        entry != nullptr && entry->base ? field_deadline_of(*entry->base) : 0;
+    if (stored_ms == 0) {
         return;
     }
     // A deadline before the first stored one was set in this workspace, so no reader knows it.
-    deadline_ms = std::max(deadline_ms, collection::next_deadline_of(entry->base->value));
+    deadline_ms = std::max(deadline_ms, stored_ms);
     std::uint64_t& first_ms = entry->renewed_deadline_ms;
     first_ms = first_ms == 0 ? deadline_ms : std::min(first_ms, deadline_ms);
 }
@@ -732,7 +735,7 @@ std::size_t Workspace::byte_count() const {
 }
 
 bool Workspace::has_late_renewal(std::uint64_t now_ms) const {
-    const std::uint64_t due_ms = now_ms - static_cast<std::uint64_t>(buffer_->setting.ahead_ms);
+    const std::uint64_t due_ms = buffer_->setting.date_of(now_ms);
     return std::ranges::any_of(buffer_->entries(), [&](const WriteBuffer::Entry& entry) {
         const bool is_back = entry.base && entry.base->has_expired(now_ms) &&
                              entry.last != nullptr && entry.last->record &&

@@ -98,6 +98,10 @@ public:
     static constexpr std::size_t kReplyBytesMax = 56U << 20U;
 
     struct Setting {
+        [[nodiscard]] std::uint64_t date_of(std::uint64_t time_ms) const {
+            return time_ms - static_cast<std::uint64_t>(ahead_ms);
+        }
+
         std::uint64_t now_ms = 0;   // by the time of the records
         std::int64_t ahead_ms = 0;  // of that time, over the date
         std::uint64_t seed = 0;

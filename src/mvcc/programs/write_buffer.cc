@@ -4,9 +4,8 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "collection/header.h"
 #include "mvcc/page_key.h"
-#include "mvcc/table/row_reader.h"
+#include "mvcc/programs/field_timers.h"
 
 namespace kvstore::mvcc {
 namespace {
@@ -42,14 +41,12 @@ void view_own_value(WriteBuffer::Write& write) {
 }  // namespace
 
 std::uint64_t WriteBuffer::Entry::first_renewed_ms(std::uint64_t date_ms) const {
-    if (!base || last == nullptr || !has_expiring_fields(*base)) {
+    const std::uint64_t first_ms = base && last != nullptr ? field_deadline_of(*base) : 0;
+    if (first_ms == 0) {
         return 0;
     }
     // A hash that is deleted and written again, or replaced, reports no renewal of its own.
-    const std::uint64_t first_ms = collection::next_deadline_of(base->value);
-    const bool has_other_first =
-        last->record && (!has_expiring_fields(*last->record) ||
-                         collection::next_deadline_of(last->record->value) != first_ms);
+    const bool has_other_first = last->record && field_deadline_of(*last->record) != first_ms;
     return first_ms > date_ms && has_other_first ? first_ms : renewed_deadline_ms;
 }
 

@@ -110,8 +110,7 @@ private:
     };
 
     void add_conditions() {
-        const std::uint64_t date_ms =
-            setting_.now_ms - static_cast<std::uint64_t>(setting_.ahead_ms);
+        const std::uint64_t date_ms = setting_.date_of(setting_.now_ms);
         plan_.command.conditions.reserve(std::min(buffer_.entries().size(), kReservedMax));
         for (const WriteBuffer::Entry& entry : buffer_.entries()) {
             if (!entry.was_read || is_page_key(entry.key) ||

@@ -1,11 +1,10 @@
 #include "kv/shard/internal/read_place.h"
 
 #include "base/reason.h"
-#include "collection/header.h"
 #include "kv/planted_bugs.h"
 #include "kv/shard/readable.h"
 #include "kv/types/keyspace_record.h"
-#include "mvcc/table/row_reader.h"
+#include "mvcc/programs/field_timers.h"
 #include "trace/span.h"
 
 namespace kvstore::kv {
@@ -195,9 +194,8 @@ std::uint64_t hiding_time(const env::Env& env, replication::Group& group, ReadBe
 }
 
 bool ExpiryDoubt::covers_fields(const mvcc::Record& record) const {
-    return !empty() && mvcc::has_expiring_fields(record) &&
-           collection::next_deadline_of(record.value) <=
-               until_ms - static_cast<std::uint64_t>(ahead_ms);
+    const std::uint64_t deadline_ms = empty() ? 0 : mvcc::field_deadline_of(record);
+    return deadline_ms != 0 && deadline_ms <= until_ms - static_cast<std::uint64_t>(ahead_ms);
 }
 
 ExpiryDoubt expiry_doubt(CoreContext& core,
