@@ -2,9 +2,11 @@
 package main
 
 import (
+	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"log"
 	"os"
 	"strings"
@@ -20,10 +22,16 @@ func main() {
 	var r runner
 	var running sync.WaitGroup
 	var writing sync.Mutex
-	input, output := json.NewDecoder(os.Stdin), json.NewEncoder(os.Stdout)
-	for input.More() {
+	// A json.Decoder on a pipe takes many times longer for a long string than for the whole line.
+	input, output := bufio.NewReader(os.Stdin), json.NewEncoder(os.Stdout)
+	for {
+		line, err := input.ReadBytes('\n')
+		if err == io.EOF && len(line) == 0 {
+			break
+		}
+		must(err)
 		q := &request{}
-		must(input.Decode(q))
+		must(json.Unmarshal(line, q))
 		running.Go(func() {
 			reply := r.answer(q)
 			writing.Lock()
