@@ -199,6 +199,9 @@ def install_missing(packages: Sequence[str]) -> None:
             f"apt does not offer {' '.join(absent)}. Check its sources; Ubuntu needs `universe` and its updates.\n"
             + SKIP_HINT
         )
+    # The sanitizers' runtime needs the newest C library. A later upgrade would discard the whole build.
+    if "clang-19" in names:
+        names.append("libc6-dev")
     before = library_versions()
     install_without_services(names)
     if before - library_versions():

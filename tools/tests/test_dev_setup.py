@@ -104,6 +104,13 @@ class SetupTest(unittest.TestCase):
         system_packages.install(["needs-new-libc"])
         self.assertFalse(header.exists())
 
+    def test_the_c_library_is_upgraded_with_the_compiler_and_not_otherwise(self):
+        self.installed, self.archive = {"libc6-dev": 1}, {"clang-19", "jq"}
+        system_packages.install(["jq"])
+        self.assertNotIn("libc6-dev", str(self.commands))
+        system_packages.install(["clang-19"])
+        self.assertIn("libc6-dev", str(self.commands))
+
     def test_without_apt_missing_programs_and_libraries_are_named(self):
         self.programs = {"cmake"}
         (self.folder / "zstd.h").touch()
