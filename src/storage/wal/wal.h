@@ -160,8 +160,9 @@ public:
     // Entries are refused meanwhile; states are not, so a group had better not ask for votes.
     [[nodiscard]] virtual bool is_stalled() const = 0;
 
-    // Writes and syncs what was gathered, then ends.
-    // Errors: of the last write or sync. kDiskFull: what waited for room was not written.
+    // Writes and syncs what was gathered, then ends. What finds no room on a full disk is
+    // discarded, and never acknowledged.
+    // Errors: of the last write or sync.
     virtual async::Task<Status> stop() = 0;
 };
 

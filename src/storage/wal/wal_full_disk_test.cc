@@ -196,20 +196,43 @@ TEST_F(WalFullDisk, WhatIsRecycledMakesRoomForWhatWaits) {
     EXPECT_TRUE(append(20'000).ok());
 }
 
-TEST_F(WalFullDisk, StopGivesUpWhatWaitsAndSaysSo) {
+TEST_F(WalFullDisk, StopDiscardsWhatWaits) {
     ASSERT_TRUE(append(10).ok());
     log_.settle();
     leave(0);
     append_more_than_there_is_room_for();
     log_.world.run_for(seconds(1));
     const std::size_t acknowledged = log_.driver->acknowledged_count();
-    EXPECT_EQ(log_.stop().code(), Code::kDiskFull);
-    EXPECT_EQ(log_.driver->client(kOne).failed_effect, Effect::kUnknown);
+    EXPECT_TRUE(log_.stop().ok());
+    EXPECT_FALSE(has_failed());
+    EXPECT_EQ(log_.driver->acknowledged_count(), acknowledged);
 
     make_room();
     const auto before = std::move(log_.driver);
     ASSERT_TRUE(log_.open().ok());
     EXPECT_TRUE(before->allows(log_.recovered, acknowledged));
+}
+
+TEST_F(WalFullDisk, AStopThatDiscardsARecordSyncsThoseBeforeIt) {
+    ASSERT_TRUE(log_.stop().ok());
+    log_.options.durability = Durability::kInterval;
+    log_.options.sync_interval = seconds(60);
+    ASSERT_TRUE(log_.open().ok());
+    ASSERT_TRUE(append(10).ok());
+    log_.world.run_for(milliseconds(5));
+    ASSERT_EQ(log_.driver->acknowledged_count(), 1U);
+    leave(0);
+    append_more_than_there_is_room_for();
+    log_.world.run_for(seconds(1));
+    const WalStatistics before = log_.wal->statistics();
+    ASSERT_LT(before.synced_sequence, before.last_sequence);
+    const std::uint64_t syncs = before.sync_count;
+
+    static_cast<void>(log_.world.block_on(log_.host, log_.wal->stop()));
+
+    EXPECT_GT(log_.wal->statistics().sync_count, syncs);
+    EXPECT_GE(log_.wal->statistics().synced_sequence, before.last_sequence);
+    log_.wal.reset();
 }
 
 TEST_F(WalFullDisk, StopWritesWhatWaitsWhenThereIsRoomByThen) {

@@ -13,7 +13,6 @@ from harness.waiting import wait_until
 
 FLAGS = ("--wal-segment-bytes", str(1 << 18), "--default-engine", "lsm")
 DISK_BYTES = 256 << 20
-DISK_FULL = 10  # the exit code
 VALUE = os.urandom(100_000)
 
 
@@ -59,19 +58,15 @@ class FullDisksCase(ClusterTestCase):
             for key in keys:
                 self.eventually(lambda key=key: client("GET", key) == VALUE)
 
-    def stop(self, node, *, may_have_waiting_record):
-        """A record of a peer or of the archiver may wait for room. A stop gives it up, and says so."""
-        code = node.terminate()
-        gave_up = may_have_waiting_record and "no space for the log's last record" in node.log()
-        self.assertEqual(code, DISK_FULL if gave_up else OK, node.log())
+    def stop(self, node):
+        self.assertEqual(node.terminate(), OK, node.log())
 
-    def play(self, nodes):
-        keys = self.fill(nodes[0])
+    def play(self, nodes, keys):
         self.expect_refusals(nodes)
         self.expect_values(nodes[-1], keys)
 
         for node in nodes:
-            self.stop(node, may_have_waiting_record=len(nodes) > 1)
+            self.stop(node)
         for disk in self.disks.values():
             disk.fill()
         for node in nodes:
@@ -95,7 +90,18 @@ class OneNode(FullDisksCase):
         self.add_disks("n1")
         node = self.started(*FLAGS, data_dir=self.place("n1"))
         self.cli(node, "keyspace", "create", "parts", "--split-at", "g,n,t")
-        self.play([node])
+        self.play([node], self.fill(node))
+
+    def test_a_single_node_whose_log_took_a_write_that_does_not_fit(self):
+        """The log accepts a write until it has found the disk full. That record then waits for space."""
+        self.add_disks("n1")
+        node = self.started(*FLAGS, data_dir=self.place("n1"))
+        self.cli(node, "keyspace", "create", "parts", "--split-at", "g,n,t")
+        self.eventually(lambda: self.write(node, "first") == "OK")
+        self.disks["n1"].fill()
+        with node.redis() as client:
+            self.assertIn("disk", str(client.pipeline([("SET", "long", VALUE * 8)])))
+        self.play([node], ["first"])
 
     def test_a_client_can_watch_a_missing_key(self):
         self.add_disks("n1")
@@ -218,7 +224,7 @@ class WithBackups(FullDisksCase):
 
         self.expect_refusals([node])
         self.eventually(lambda: "space" in self.backups(node)["trouble"])
-        self.stop(node, may_have_waiting_record=True)
+        self.stop(node)
         self.expect_recovery(node.start(), keys, may_lose_history=True)
 
     def test_only_the_data_disk_fills(self):
@@ -273,7 +279,8 @@ class ThreeNodes(FullDisksCase):
 
     def test_all_nodes_of_a_cluster(self):
         self.add_disks("n1", "n2", "n3")
-        self.play(self.cluster(3, *FLAGS, place=self.place))
+        nodes = self.cluster(3, *FLAGS, place=self.place)
+        self.play(nodes, self.fill(nodes[0]))
 
 
 if __name__ == "__main__":

@@ -307,7 +307,12 @@ async::Task<Status> Log::write_gathered() {
         full_.pop_front();
         full_bytes_ -= writing_.buffer.size();
     }
-    KVSTORE_CO_TRY_OK(co_await wait_for_room(writing_.buffer.size()));
+    auto waited = co_await wait_for_room(writing_.buffer.size());
+    KVSTORE_CO_TRY(const Room room, std::move(waited));
+    if (room == Room::kDiskFull) {
+        discard_unwritten();
+        co_return Status();
+    }
     if (planted_bug(bugs::kWalAcknowledgeEarly)) {
         acknowledge();
     }
@@ -323,7 +328,7 @@ async::Task<Status> Log::write_gathered() {
 
 // A record that finds the disk full is kept, since its groups count on it, and waits; what comes
 // after it is refused.
-async::Task<Status> Log::wait_for_room(std::size_t record_size) {
+async::Task<Result<Log::Room>> Log::wait_for_room(std::size_t record_size) {
     for (;;) {
         auto made = co_await make_room(record_size);
         KVSTORE_CO_TRY(const Room room, std::move(made));
@@ -332,10 +337,10 @@ async::Task<Status> Log::wait_for_room(std::size_t record_size) {
                 log_info("the log has disk space again; resuming writes");
                 tell_watcher();
             }
-            co_return Status();
+            co_return room;
         }
         if (is_stopping_ || !failure_.ok()) {
-            co_return Status(Code::kDiskFull, "the disk has no space for the log's last record");
+            co_return room;
         }
         note_disk_full("the disk has no space for a log record");
         if (!std::exchange(is_stalled_, true)) {
@@ -346,6 +351,18 @@ async::Task<Status> Log::wait_for_room(std::size_t record_size) {
         space_asked_.reset();
         co_await space_asked_;
     }
+}
+
+// None of it was acknowledged, so recovery finds what it would find after a crash.
+void Log::discard_unwritten() {
+    KVSTORE_ASSERT(is_stopping_ || !failure_.ok());
+    log_warning("the log stops without its unacknowledged writes, because the disk is full");
+    full_.clear();
+    full_bytes_ = 0;
+    filling_ = Gathering();
+    begin_gathering();
+    writing_ = Gathering();
+    writing_.id = durable_write_;  // there is nothing to acknowledge
 }
 
 // Goes to the next segment when this one has no room for the record and the next is ready. When it

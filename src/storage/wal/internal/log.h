@@ -141,8 +141,9 @@ private:
     // written, and there may be room later.
     enum class Room : std::uint8_t { kThere, kDiskFull };
     // Suspends: until there is room for the record, for as long as the disk is full.
-    // Errors:   kDiskFull: there is none, and the log stops or has failed.
-    async::Task<Status> wait_for_room(std::size_t record_size);
+    // Returns:  Room::kDiskFull if there is none, and the log stops or has failed.
+    async::Task<Result<Room>> wait_for_room(std::size_t record_size);
+    void discard_unwritten();
     async::Task<Result<Room>> make_room(std::size_t record_size);
     async::Task<Result<Room>> move_on();
     async::Task<Result<Room>> grow(OpenSegment* segment, std::size_t record_size);
