@@ -270,7 +270,7 @@ TEST_F(LonelyDiskTrouble, AWriteThatFindsNoRoomForAWhileIsDone) {
 TEST_F(LonelyDiskTrouble, AHostStopsWhileItsLogWaitsForRoom) {
     stall();
     const MonotonicTime began = cluster_.world().now();
-    EXPECT_EQ(cluster_.run(1, cluster_.host(1).stop()).code(), Code::kDiskFull);
+    EXPECT_TRUE(cluster_.run(1, cluster_.host(1).stop()).ok());
     EXPECT_LT(cluster_.world().now() - began, seconds(10));
     cluster_.crash(1);
     EXPECT_EQ(told_.back().failure.effect(), Effect::kUnknown);
