@@ -237,6 +237,20 @@ TEST_F(SimNetworkFaults, NarrowLinks) {
     EXPECT_GT(world.now() - begin, milliseconds(4'900));
 }
 
+TEST_F(SimNetworkFaults, ALinkThatWasNarrowHasABacklogUntilItsPacketsHaveArrived) {
+    connect();
+    world.link(client_host, server_host).bandwidth = 1'000;
+    send(client, client_host, Bytes(5'000, 'x'));
+    world.run_for(seconds(1));
+
+    world.link(client_host, server_host).bandwidth = 0;
+
+    EXPECT_TRUE(world.has_backlog(client_host, server_host));
+    EXPECT_FALSE(world.has_backlog(server_host, client_host));
+    EXPECT_TRUE(server_gets(Bytes(5'000, 'x'), seconds(10)));
+    EXPECT_FALSE(world.has_backlog(client_host, server_host));
+}
+
 TEST_F(SimNetworkFaults, DelayWhatIsLostAndKeepItsOrder) {
     connect();
     world.link(client_host, server_host).loss = 500'000;

@@ -102,6 +102,10 @@ public:
     [[nodiscard]] LinkOptions& link(const Host& from, const Host& to) {
         return wires_.link(from, to);
     }
+    // Whether packets still wait for the bandwidth that the link had when they were sent.
+    [[nodiscard]] bool has_backlog(const Host& from, const Host& to) const {
+        return wires_.has_backlog(from, to);
+    }
 
     static constexpr Duration kRunLimit = std::chrono::hours(24);
 

@@ -85,6 +85,7 @@ void Stream::put_on_wire(Side from, Packet packet) {
         if (link.bandwidth > 0) {
             arrival = std::max(arrival, sender.last_arrival) +
                       Duration(std::chrono::seconds(1)) * packet.data.size() / link.bandwidth;
+            wires_.note_queued(*sender.host, to, arrival);
         }
         if (timeline.happens(link.loss)) {
             arrival += std::chrono::milliseconds(200);
@@ -294,6 +295,16 @@ void Wires::unblock(const Host& from, const Host& to) {
 
 bool Wires::is_blocked(const Host& from, const Host& to) const {
     return blocked_.contains(pair(from, to));
+}
+
+void Wires::note_queued(const Host& from, const Host& to, MonotonicTime arrival) {
+    MonotonicTime& end = backlog_ends_[pair(from, to)];
+    end = std::max(end, arrival);
+}
+
+bool Wires::has_backlog(const Host& from, const Host& to) const {
+    const auto end = backlog_ends_.find(pair(from, to));
+    return end != backlog_ends_.end() && end->second > timeline_.now();
 }
 
 std::shared_ptr<Stream> Wires::open(Host& client, Host& server) {

@@ -129,6 +129,9 @@ public:
     void block(const Host& from, const Host& to);
     void unblock(const Host& from, const Host& to);
     [[nodiscard]] bool is_blocked(const Host& from, const Host& to) const;
+    // A packet that has waited for the link's bandwidth arrives at that time.
+    void note_queued(const Host& from, const Host& to, MonotonicTime arrival);
+    [[nodiscard]] bool has_backlog(const Host& from, const Host& to) const;
 
     std::shared_ptr<Stream> open(Host& client, Host& server);
     // Streams that have not ended, oldest first.
@@ -142,6 +145,7 @@ private:
     const NetworkOptions& options_;
     std::map<Pair, LinkOptions> links_;
     std::set<Pair> blocked_;
+    std::map<Pair, MonotonicTime> backlog_ends_;
     std::vector<std::weak_ptr<Stream>> streams_;
     std::size_t live_streams_ = 0;  // when streams_ was last cleared of the ended ones
 };

@@ -43,7 +43,8 @@ std::string Disturbances::find() {
             found = member->name + " is down, paused, or has a bad disk";
         }
         for (const std::unique_ptr<Member>& other : fleet_.members()) {
-            if (other.get() != member.get() && !are_connected(*member, *other)) {
+            if (other.get() != member.get() && (!are_connected(*member, *other) ||
+                                                world_.has_backlog(*member->host, *other->host))) {
                 found = "between " + member->name + " and " + other->name;
             }
         }
