@@ -30,14 +30,21 @@ std::uint64_t request_fingerprint(ByteView program, const kv::CallContext& conte
     return Decoder(digest).big_endian64();
 }
 
+// A script may write too.
+bool has_write_command(const Slot& slot) {
+    if (slot.transaction == nullptr) {
+        return slot.spec->has(kFlagWrite);
+    }
+    return std::ranges::any_of(slot.transaction->steps(), [](const TransactionStep& step) {
+        return step.spec->has(kFlagWrite);
+    });
+}
+
 security::Verb key_verb_of(const Slot& slot) {
     if (slot.transaction == nullptr) {
         return slot.spec->key_verb();
     }
-    const bool writes =
-        std::ranges::any_of(slot.transaction->steps(),
-                            [](const TransactionStep& step) { return step.spec->has(kFlagWrite); });
-    return writes ? security::Verb::kWrite : security::Verb::kRead;
+    return has_write_command(slot) ? security::Verb::kWrite : security::Verb::kRead;
 }
 
 }  // namespace
@@ -65,6 +72,7 @@ Status SlotProgram::begin(Attempt which) {
         .is_monitored = hub_.is_observed() && hub_.monitors().has_any(),
         .database = client.client().database};
     runs_alone = false;
+    may_only_read = !has_write_command(slot_);
     if (const Tracker* const tracking = client.tracker()) [[unlikely]] {
         // With watched keys it may begin after later commands, which have their own CLIENT CACHING.
         head.is_tracked = tracking->tracks_reads() ||
@@ -104,6 +112,7 @@ void SlotProgram::add_run(Requests requests) {
     const Bytes head = program;
     program.clear();
     is_run = true;
+    may_only_read = false;
     for (const Request& one : requests) {
         redis::put_run_program(program, head, one.arguments());
     }

@@ -4,6 +4,7 @@
 
 #include "base/upgrade/feature.h"
 #include "kv/data/hash_puts.h"
+#include "kv/data/read_only_command.h"
 #include "kv/planted_bugs.h"
 #include "kv/shard/internal/request.h"
 #include "kv/txn/internal/coordinator.h"
@@ -93,6 +94,28 @@ async::Task<Result<std::vector<BatchPart>>> plan_batch(
     co_return parts;
 }
 
+// A request id needs the log, which remembers the first outcome.
+bool may_skip_log(const CallContext& context, const mvcc::Command& command) {
+    return !context.request.is_set() && context.conditions_of == ShardId() &&
+           !context.follows_read_lock && is_read_only(command);
+}
+
+async::Task<Result<CommandOutcome>> read_or_execute(Writes* writes,
+                                                    Transactions* transactions,
+                                                    const CallContext* context,
+                                                    KeyspaceHandle keyspace,
+                                                    const mvcc::Command* command) {
+    KVSTORE_CO_TRY_OK(transactions->proposer().admission().check_limits(*command));
+    if (transactions->core().check_level().ok()) {
+        auto reading = execute_read_only(&transactions->reader(), *context, keyspace, command);
+        KVSTORE_CO_TRY(std::optional<CommandOutcome> outcome, co_await std::move(reading));
+        if (outcome) {
+            co_return *std::move(outcome);
+        }
+    }
+    co_return co_await writes->execute_in_keyspace(context, std::move(keyspace), command);
+}
+
 async::Task<void> execute_and_tell(Writes* writes,
                                    CallContext context,
                                    KeyspaceHandle keyspace,
@@ -155,7 +178,9 @@ async::Task<Result<CommandOutcome>> Writes::execute(CallContext context,
             KVSTORE_CO_TRY_OK(check_all_or_nothing(*keyspace, core_.level()));
         }
         auto attempt = keyspace->is_quorum() ? leaderless_.execute(&context, keyspace, command)
-                                             : execute_in_keyspace(&context, keyspace, command);
+                       : may_skip_log(context, *command)
+                           ? read_or_execute(this, &transactions_, &context, keyspace, command)
+                           : execute_in_keyspace(&context, keyspace, command);
         auto outcome = co_await std::move(attempt);
         if (outcome.ok()) {
             if (is_stopped(context, *outcome)) {

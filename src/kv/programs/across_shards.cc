@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "async/fiber.h"
+#include "kv/data/read_only_command.h"
 #include "kv/programs/fetching_source.h"
 #include "kv/programs/past_collection.h"
 #include "kv/programs/program_clock.h"
@@ -36,6 +37,10 @@ constexpr std::size_t kBytesPerStepMax = 32;
 constexpr std::uint64_t kSharedStepsMax = mvcc::RecordSource::kStepsMax / 2;
 // Of one advisory lock.
 constexpr std::size_t kAdvisoryLockKeysMax = 64;
+
+Status keys_changed_status() {
+    return {Code::kLocked, "the keys keep changing; nothing was done, try again"};
+}
 
 mvcc::Command missing_keys_of(const mvcc::Command& command) {
     mvcc::Command check{.conditions = command.conditions};
@@ -335,6 +340,13 @@ private:
 
     // Errors: kLocked: a condition did not hold. Those of a write.
     async::Task<Status> store(const mvcc::CommitPlan* plan, std::optional<ReadLock>* read_lock) {
+        if (plan->stages.empty() && markers_.empty() && is_read_only(plan->command)) {
+            auto reading = execute_read_only(&reader_, context_, keyspace_, &plan->command);
+            KVSTORE_CO_TRY(const std::optional<CommandOutcome> read, co_await std::move(reading));
+            if (read) {
+                co_return read->conditions_held ? Status() : keys_changed_status();
+            }
+        }
         const Status staged = co_await write_stages(plan);
         CallContext committing = context_;
         committing.follows_read_lock = read_lock->has_value();
@@ -365,7 +377,7 @@ private:
             keys_.clear();
             are_watched_keys_missing_ = size_ > 1;  // it may be the key of a later program
         }
-        co_return Status(Code::kLocked, "the keys keep changing; nothing was done, try again");
+        co_return keys_changed_status();
     }
 
     async::Task<Status> write_stages(const mvcc::CommitPlan* plan) {
@@ -380,7 +392,7 @@ private:
         const auto staged = co_await writes_.execute_in_keyspace(&context_, keyspace_, stage);
         KVSTORE_CO_TRY_OK(staged.ok() ? Status() : as_harmless(staged.status()));
         if (!staged->conditions_held) {
-            co_return Status(Code::kLocked, "the keys keep changing; nothing was done, try again");
+            co_return keys_changed_status();
         }
         markers_[Bytes(stage->operations.front().key)] = staged->revision;
         co_return Status();

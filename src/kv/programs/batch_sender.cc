@@ -13,6 +13,7 @@
 #include "replication/programs/followed_lanes.h"
 #include "replication/programs/long_programs.h"
 #include "replication/replica/lock_queue.h"
+#include "replication/stuck_status.h"
 
 namespace kvstore::kv {
 namespace {
@@ -60,6 +61,13 @@ async::Task<void> propose_release(Proposer* proposer, ShardId shard, mvcc::Contr
         co_await async::yield(proposer->core().env().scheduler);  // out of the shard's outcome
         proposer->propose_step(shard, control, async::Deadline::never());
     }
+}
+
+// A read would overtake the client's earlier writes that the leader has taken.
+bool may_run_without_log(const ProgramCall& call, const Status& refusal) {
+    return call.may_only_read && call.follows_lane == 0 && !call.request.is_set() &&
+           (refusal.code() == Code::kDiskFull ||
+            replication::is_same_refusal(refusal, replication::stuck_status(Code::kOverloaded)));
 }
 
 }  // namespace
@@ -402,6 +410,14 @@ void BatchSender::on_failed(const Status& why) {
     }
     if (!may_be_done_ && replication::is_same_refusal(why, replication::long_program_status())) {
         hand_over_long_program();
+        return;
+    }
+    if (ProgramCall* const first = sent_.front().call;
+        !may_be_done_ && may_run_without_log(*first, why)) {
+        paused_senders_.insert(first->sender);
+        async::spawn(run_across(first));
+        end_batch(1);
+        send_soon();
         return;
     }
     // Under a client's request ID, the empty reply would become the outcome. That client retries.

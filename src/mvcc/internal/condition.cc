@@ -1,6 +1,8 @@
 #include "mvcc/internal/condition.h"
 
+#include "base/assert.h"
 #include "mvcc/edit.h"
+#include "mvcc/record_condition.h"
 
 namespace kvstore::mvcc::internal {
 
@@ -35,3 +37,17 @@ bool holds(const Condition& condition, const Found& found) {
 }
 
 }  // namespace kvstore::mvcc::internal
+
+namespace kvstore::mvcc {
+
+bool holds_for(const Condition& condition, const Record* record) {
+    KVSTORE_ASSERT(is_decided_by_record(condition.kind));
+    internal::Found found;
+    if (record != nullptr) {
+        found.record = *record;
+        found.exists = found.present = true;
+    }
+    return internal::holds(condition, found);
+}
+
+}  // namespace kvstore::mvcc

@@ -52,6 +52,7 @@
 #include "replication/strong/log_replayer.h"
 #include "replication/strong/open_bundle.h"
 #include "replication/strong/returned_commands.h"
+#include "replication/stuck_status.h"
 #include "storage/engine.h"
 #include "storage/wal/wal.h"
 
@@ -306,7 +307,6 @@ private:
     // their patience, for the log or the engine, are told that nothing is known.
     bool note_stall(MonotonicTime now);
     void watch_commits();
-    [[nodiscard]] static Status stuck_status(Code code);
     void persisted_through(std::uint64_t write);
     void on_durable(Index last) override;
     void on_log_failed(const Status& why) override;

@@ -90,12 +90,6 @@ bool RaftGroup::may_meet_locks() const {
     return !queue_.is_idle() || !parts().locks().empty();
 }
 
-Status RaftGroup::stuck_status(Code code) {
-    return {code,
-            "no majority of the shard's nodes stores writes; their disks may be full or hung; "
-            "check /readyz on each node"};
-}
-
 Status RaftGroup::not_leader() const {
     const NodeId leader = node_->leader();
     return {Code::kNotLeader,

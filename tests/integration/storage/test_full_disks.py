@@ -261,6 +261,39 @@ class ThreeNodes(FullDisksCase):
         for node in nodes:
             self.assertEqual(node.terminate(), OK)
 
+    def test_transactions_and_scripts_that_only_read(self):
+        self.add_disks("n1", "n2", "n3")
+        nodes = self.cluster(3, *FLAGS, place=self.place)
+        self.cli(nodes[0], "keyspace", "create", "parts", "--database", "1", "--split-at", "m")
+        with nodes[0].redis() as client:
+            self.eventually(lambda: client("SELECT", 1) and client("MSET", "a", 1, "b", 2, "z", 3))
+            client("HSET", "hash", "f", 4)
+        self.fill(nodes[0])
+        self.expect_refusals(nodes)
+        script = "return {redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2])}"
+        reads = [
+            ([("MULTI",), ("GET", "a"), ("GET", "b"), ("EXEC",)], [b"1", b"2"]),
+            ([("MULTI",), ("GET", "a"), ("GET", "z"), ("EXEC",)], [b"1", b"3"]),
+            ([("MULTI",), ("GET", "a"), ("HGET", "hash", "f"), ("EXEC",)], [b"1", b"4"]),
+            ([("MULTI",), ("GET", "z"), ("HGET", "hash", "f"), ("EXEC",)], [b"3", b"4"]),
+            ([("EVAL_RO", script, 2, "a", "b")], [b"1", b"2"]),
+            ([("EVAL", script, 2, "a", "z")], [b"1", b"3"]),
+        ]
+
+        for node in nodes:
+            with node.redis() as client:
+                client("SELECT", 1)
+                for size in (10_000, 500, 20, 0):  # small writes still fit
+                    for key in ("c", "y"):
+                        while client.pipeline([("SET", key, VALUE[:size])]) == ["OK"]:
+                            pass
+                for commands, expected in reads:
+                    self.assertEqual(client.pipeline(commands)[-1], expected, commands)
+                reading, writing = ("EVAL", script, 2, "a", "b"), ("EVAL", "return redis.call('INCR', 'a')", 1, "a")
+                before, refused, after = client.pipeline([reading, writing, reading])
+                self.assertEqual([before, after], [[b"1", b"2"]] * 2)
+                self.assertIn("disk", str(refused))
+
     def test_only_the_followers_of_a_cluster(self) -> None:
         self.add_disks("n1", "n2", "n3")
         leader, follower, _ = self.cluster(3, *FLAGS, place=self.place)

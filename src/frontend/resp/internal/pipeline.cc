@@ -5,10 +5,12 @@
 #include "base/assert.h"
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/reads/read_run.h"
+#include "frontend/resp/internal/reads/read_transaction.h"
 #include "frontend/resp/internal/session.h"
 #include "frontend/resp/internal/tracking/tracker.h"
 #include "frontend/resp/planted_bugs.h"
 #include "frontend/resp/slot_program.h"
+#include "kv/data/read_only_command.h"
 #include "redis/text/large_replies.h"
 
 namespace kvstore::resp {
@@ -596,6 +598,19 @@ Outcome Pipeline::propose_transaction(Slot& slot) {
         slot.on_command({});
         return Outcome::kSubmitted;
     }
+    // Later writes wait for a read, so a pipeline on one shard is faster in that shard's log.
+    if (transaction.is_plain_read() && &slot == first_ && !transaction.request().is_set() &&
+        hub_.has_transactions() && kv::is_read_only(transaction.command()) &&
+        (is_last_request_ || spans_shards(*transaction.keyspace(), transaction.command()))) {
+        hold_writes_behind(slot);
+        async::spawn(read_transaction(&hub_, &slot));
+        return Outcome::kSubmitted;
+    }
+    return submit_transaction(slot);
+}
+
+Outcome Pipeline::submit_transaction(Slot& slot) {
+    const Transaction& transaction = *slot.transaction;
     const kv::KeyspaceHandle& keyspace = transaction.keyspace();
     const mvcc::Command& command = transaction.command();
     expect_across(slot, command);

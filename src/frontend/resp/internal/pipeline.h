@@ -70,8 +70,11 @@ public:
 
     // ---- starting a command ----
 
-    // Records the size of the request that starts next.
-    void set_request_bytes(std::size_t bytes) { request_bytes_ = bytes; }
+    // Records the size of the request that starts next, and whether the input ends with it.
+    void note_request(std::size_t bytes, bool is_last) {
+        request_bytes_ = bytes;
+        is_last_request_ = is_last;
+    }
     // Runs a command whose reply cannot go straight to the output.
     // Returns: false if it has to wait until the pipeline is empty.
     bool run_behind_others(const CommandSpec& spec, Arguments arguments);
@@ -127,6 +130,8 @@ public:
 
     // Plans and proposes the slot's transaction.
     Outcome propose_transaction(Slot& slot);
+    // The same for one that is planned, always through the log.
+    Outcome submit_transaction(Slot& slot);
     // Requires: the slot is the first.
     Outcome submit_slowly(Slot& slot,
                           kv::KeyspaceHandle keyspace,
@@ -236,6 +241,7 @@ private:
     const std::uint16_t lane_;         // of its proposals
     bool is_awaiting_ = false;         // a coroutine or a waiter runs, alone
     bool is_draining_ = false;
+    bool is_last_request_ = false;
 };
 
 }  // namespace kvstore::resp

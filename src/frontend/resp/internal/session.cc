@@ -395,7 +395,7 @@ bool Session::run_alone(const Request& request, std::size_t begin) {
     if (request.count == 0) {
         return true;
     }
-    pipeline_.set_request_bytes(request.end - begin);
+    pipeline_.note_request(request.end - begin, request.end == connection_.input().size());
     const bool has_started = has_mode_ || is_guarded_ || hub_.meter().is_tracing()
                                  ? dispatch_traced(request.spec, request.arguments())
                                  : dispatch(request.spec, request.arguments());

@@ -1,6 +1,6 @@
 // Fails a MULTI that only reads as soon as a plain read of its keys fails.
 //
-// Such a transaction travels like a write, to keep its place in the pipeline, and a write waits much
+// In a pipeline or as a program, such a transaction travels like a write, and a write waits much
 // longer for a majority than a read does. A timeout would also end one that only waits for a lock or
 // a script. So while it is slow, a plain read runs beside it.
 #pragma once

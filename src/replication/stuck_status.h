@@ -1,0 +1,15 @@
+// The error of a leader whose entries are not being committed.
+#pragma once
+
+#include "base/status.h"
+
+namespace kvstore::replication {
+
+// kOverloaded for a proposal that it refuses, and kUnavailable for one that it has taken.
+[[nodiscard]] inline Status stuck_status(Code code) {
+    return {code,
+            "no majority of the shard's nodes stores writes; their disks may be full or hung; "
+            "check /readyz on each node"};
+}
+
+}  // namespace kvstore::replication
