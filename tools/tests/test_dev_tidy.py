@@ -7,6 +7,7 @@ import tempfile
 import unittest
 from unittest import mock
 
+from batches import Source
 from linting import clang_tidy
 from linting.clang_tidy import changed_lines
 
@@ -47,14 +48,14 @@ class Checking(unittest.TestCase):
         self.assertIn('"raft/node.h"', (clang_tidy.ROOT / source).read_text())
 
     def test_a_timeout_is_a_failure(self):
-        group = [([], [mock.Mock(path=clang_tidy.ROOT / "src/a.cc")])]
+        group = [([], [mock.Mock(path=clang_tidy.ROOT / "src/a.cc", size=1)])]
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         timed_out = mock.Mock(return_value=(None, ""))
         with mock.patch.multiple(clang_tidy, groups=lambda *_: group, run_captured=timed_out, FOLDER=folder):
             self.assertEqual(clang_tidy.tidy({"src/a.cc": []}, 1).line(), "0 passed, 1 failed, 0 skipped")
 
     def test_the_filter_of_many_files_reaches_the_program(self):
-        group = [([], [mock.Mock(path=clang_tidy.ROOT / "src/a.cc")])]
+        group = [([], [mock.Mock(path=clang_tidy.ROOT / "src/a.cc", size=1)])]
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         lines = {f"src/a/folder/file{number}.cc": [(1, 2)] for number in range(10_000)}
         with mock.patch.multiple(clang_tidy, groups=lambda *_: group, CLANG_TIDY="true", FOLDER=folder):
@@ -62,6 +63,35 @@ class Checking(unittest.TestCase):
 
         [argument] = shlex.split((folder / "line-filter.txt").read_text())
         self.assertEqual([entry["name"] for entry in json.loads(argument.removeprefix("--line-filter="))], [*lines])
+
+
+class Units(unittest.TestCase):
+    def setUp(self):
+        self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def group(self, name, namespace, *flags):
+        path = self.folder / f"{name}.cc"
+        path.write_text(f"namespace {namespace} {{\nnamespace {{\nint helper();\n}}  // namespace\n}}\n")
+        return list(flags), [Source(path)]
+
+    def test_equal_names_share_a_unit_only_in_separate_namespaces(self):
+        raft, rpc = self.group("raft", "kvstore::raft", "-Ia"), self.group("rpc", "kvstore::rpc", "-Ib")
+        inner, other_flags = self.group("inner", "kvstore::raft::internal"), self.group("kv", "kvstore::kv", "-DX")
+
+        self.assertCountEqual(clang_tidy.units([raft, rpc, inner, other_flags]), [[raft, rpc], [inner], [other_flags]])
+        self.assertEqual(clang_tidy.flags_of([raft, rpc]), ["-Ia", "-Ib"])
+
+    def test_only_the_groups_that_fail_alone_are_failures(self):
+        work = [self.group("sound", "kvstore::a"), self.group("faulty", "kvstore::b")]
+
+        def run(command, *_, **__):
+            return int("faulty" in pathlib.Path(command[command.index("--") - 1]).read_text()), ""
+
+        patches = {"groups": lambda *_: work, "run_captured": run, "FOLDER": self.folder, "ROOT": self.folder}
+        with mock.patch.multiple(clang_tidy, sources_for=list, say=mock.Mock(), **patches):
+            counts = clang_tidy.tidy({}, 1)
+
+        self.assertEqual((counts.passed, [name for name, _ in counts.failures]), (1, ["tidy faulty.cc"]))
 
 
 if __name__ == "__main__":

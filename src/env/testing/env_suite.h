@@ -73,7 +73,7 @@ T block_on_core(Fixture& home, CoreId core, async::Task<T> task) {
 }
 
 template <typename Fixture>
-class EnvSuite : public testing::Test {
+class EnvSuite : public ::testing::Test {
 protected:
     [[nodiscard]] Env& env() { return fixture_.env(); }
     [[nodiscard]] std::string host() { return fixture_.host(); }
