@@ -372,7 +372,7 @@ async::Task<Result<std::optional<kv::ElementPage>>> Access::scan_elements(
     KVSTORE_CO_TRY_OK(check_limits({.key = scan->key}));
     note_cache_read(*keyspace, scan->key);
     co_return co_await kv::scan_elements(
-        &kv_.shard_client(), &writes_, std::move(context), std::move(keyspace), scan);
+        &kv_.shard_client(), &reads_, &writes_, std::move(context), std::move(keyspace), scan);
 }
 
 // ---- writes ----
@@ -385,7 +385,7 @@ async::Task<Result<bool>> Access::write_elements(CallContext context,
     KVSTORE_CO_TRY_OK(check_programs(*keyspace, "a collection"));
     KVSTORE_CO_TRY_OK(check_limits({.key = write->key}));
     co_return co_await kv::write_elements(
-        &kv_.shard_client(), &writes_, std::move(context), std::move(keyspace), write);
+        &kv_.shard_client(), &reads_, &writes_, std::move(context), std::move(keyspace), write);
 }
 
 async::Task<Result<bool>> Access::transfer_key(CallContext context,

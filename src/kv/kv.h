@@ -135,7 +135,7 @@ private:
     Snapshots snapshots_{reader_};
     Reads reads_{reader_, leaderless_};
     Writes writes_{transactions_, leaderless_};
-    Programs programs_{reader_, writes_, is_home() ? nullptr : &home_.programs_};
+    Programs programs_{reader_, reads_, writes_, is_home() ? nullptr : &home_.programs_};
     Watches watches_{reader_, snapshots_};
     Past past_{reader_};
     IndexBuilder index_builder_{proposer_};

@@ -12,4 +12,11 @@ namespace kvstore::replication {
             "check /readyz on each node"};
 }
 
+// Whether a leader has refused a proposal because its log takes nothing. It may still serve reads.
+[[nodiscard]] inline bool is_refused_by_log(const Status& why) {
+    return why.effect() == Effect::kNone &&
+           (why.code() == Code::kDiskFull || (why.code() == Code::kOverloaded &&
+                                              why.message() == stuck_status(why.code()).message()));
+}
+
 }  // namespace kvstore::replication

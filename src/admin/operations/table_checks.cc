@@ -50,8 +50,8 @@ async::Task<Result<std::uint64_t>> repack_hashes(kv::Kv* kv,
         record.value = row.value;
         if (mvcc::is_opaque_hash(record) &&
             mvcc::row_of(row.key, record, {}).length.value_or(0) <= mvcc::kTableHashBytesMax / 2) {
-            repacking.push_back(
-                kv::repack_hash(&kv->shard_client(), &kv->writes(), keyspace, row.key));
+            repacking.push_back(kv::repack_hash(
+                &kv->shard_client(), &kv->reads(), &kv->writes(), keyspace, row.key));
         }
     }
     const auto outcomes = co_await async::all_of(&kv->env().scheduler, std::move(repacking));

@@ -64,8 +64,13 @@ mvcc::RecordedRanges recorded_ranges_of(const cluster::ClusterView& view,
 // Retries until a program completes or the batch is split up. Each attempt selects the batch again.
 class RunAcross {
 public:
-    RunAcross(ShardClient& reader, Writes& writes, CrossShardQueue& queue, ContendedKeys& contended)
+    RunAcross(ShardClient& reader,
+              Reads& reads,
+              Writes& writes,
+              CrossShardQueue& queue,
+              ContendedKeys& contended)
         : reader_(reader),
+          reads_(reads),
           writes_(writes),
           queue_(queue),
           contended_(contended),
@@ -223,13 +228,14 @@ private:
         // No commit validates the reads behind a table's refusal.
         source.confirms_each_read = retry_.count() >= kTriesWithoutReadLock ||
                                     (source.tables() != nullptr && !source.tables()->all.empty());
-        KVSTORE_CO_TRY_OK(co_await source.fetch(&keys_));
-        source.now_ms = reader_.core().now_ms();
-        if (has_near_deadline(source, source.now_ms)) {
-            auto date =
-                choose_program_date(&reader_.core(), &writes_, &context_, keyspace_, &source);
-            KVSTORE_CO_TRY(source.now_ms, co_await std::move(date));
+        KVSTORE_CO_TRY_OK(co_await source.fetch(&reads_, keyspace_, &keys_));
+        ProgramDate date{.date_ms = reader_.core().now_ms()};
+        const bool asks_for_date = has_near_deadline(source, date.date_ms);
+        if (asks_for_date) {
+            auto chosen = choose_program_date(&reader_, &writes_, &context_, keyspace_, &source);
+            KVSTORE_CO_TRY(date, co_await std::move(chosen));
         }
+        source.now_ms = date.date_ms;
         source.are_watched_keys_missing = are_watched_keys_missing_;
         const mvcc::RecordedRanges recorded =
             recorded_ranges_of(*reader_.core().view(), *keyspace_);
@@ -262,7 +268,7 @@ private:
             queue_.programs.front()->runs_alone = true;  // or the next one could stop it again
             co_return Status();
         }
-        KVSTORE_CO_TRY_OK(allowed);
+        KVSTORE_CO_TRY_OK(allowed.ok() && workspace.has_writes() ? date.write_refusal : allowed);
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         keys_ = workspace.read_keys();
         has_listed_ = source.has_listed();
@@ -276,7 +282,11 @@ private:
         }
 
         const mvcc::CommitPlan plan = plan_commit(source, workspace);
-        KVSTORE_CO_TRY_OK(co_await store(&plan, read_lock));
+        // A leader's date is later than the fetch, so the keys must be shown to have lasted until then.
+        if (!plan.command.operations.empty() || asks_for_date ||
+            !source.proves(plan.command.conditions)) {
+            KVSTORE_CO_TRY_OK(co_await store(&plan, read_lock));
+        }
         co_await delete_staged_pages();
         for (Bytes& reply : replies) {
             finish(0, std::move(reply));
@@ -464,6 +474,7 @@ private:
     }
 
     ShardClient& reader_;
+    Reads& reads_;
     Writes& writes_;
     CrossShardQueue& queue_;
     ContendedKeys& contended_;
@@ -486,11 +497,12 @@ private:
 }  // namespace
 
 async::Task<void> run_across_shards(ShardClient* reader,
+                                    Reads* reads,
                                     Writes* writes,
                                     CrossShardQueue* queue,
                                     ContendedKeys* contended) {
     while (!queue->programs.empty()) {
-        RunAcross across(*reader, *writes, *queue, *contended);
+        RunAcross across(*reader, *reads, *writes, *queue, *contended);
         co_await across.run();
     }
 }

@@ -38,6 +38,7 @@ struct CrossShardQueue {
 // Runs the programs of `queue` and removes them, until it is empty. More may be appended meanwhile.
 // It uses nothing after it has set the last reply.
 async::Task<void> run_across_shards(ShardClient* reader,
+                                    Reads* reads,
                                     Writes* writes,
                                     CrossShardQueue* queue,
                                     ContendedKeys* contended);

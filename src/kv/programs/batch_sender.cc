@@ -66,8 +66,7 @@ async::Task<void> propose_release(Proposer* proposer, ShardId shard, mvcc::Contr
 // A read would overtake the client's earlier writes that the leader has taken.
 bool may_run_without_log(const ProgramCall& call, const Status& refusal) {
     return call.may_only_read && call.follows_lane == 0 && !call.request.is_set() &&
-           (refusal.code() == Code::kDiskFull ||
-            replication::is_same_refusal(refusal, replication::stuck_status(Code::kOverloaded)));
+           replication::is_refused_by_log(refusal);
 }
 
 }  // namespace

@@ -73,7 +73,7 @@ async::Task<Result<Bytes>> CrossShardQueues::run(ProgramRunner* runner,
     queue.programs.push_back(&queued);
     if (queue.programs.size() == 1) {
         queue.shards = shards;
-        async::spawn(run_across_shards(&reader_, &writes_, &queue, &contended_));
+        async::spawn(run_across_shards(&reader_, &reads_, &writes_, &queue, &contended_));
     }
     Result<Bytes> reply = co_await queued.reply;
     for (const std::uint64_t name : names) {

@@ -22,7 +22,8 @@ public:
     // Also the most transactions of programs that a core runs at once.
     static constexpr std::size_t kQueuesMax = 64;
 
-    CrossShardQueues(ShardClient& reader, Writes& writes) : reader_(reader), writes_(writes) {}
+    CrossShardQueues(ShardClient& reader, Reads& reads, Writes& writes)
+        : reader_(reader), reads_(reads), writes_(writes) {}
 
     // Requires: the caller has just entered the gates of the core and of the runner.
     // Errors:   as Programs::run_across().
@@ -40,6 +41,7 @@ private:
                                                 std::uint64_t shards);
 
     ShardClient& reader_;
+    Reads& reads_;
     Writes& writes_;
     std::vector<std::unique_ptr<CrossShardQueue>> queues_;
     // By the hash of a sender, or of a key and QueuedProgram::shards:

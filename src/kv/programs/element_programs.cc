@@ -56,6 +56,7 @@ private:
 
 // Requires: the caller is inside the core's gate. Errors: as Programs::run_across().
 async::Task<Status> run_local(ShardClient* reader,
+                              Reads* reads,
                               Writes* writes,
                               KeyspaceHandle keyspace,
                               LocalProgram* program) {
@@ -66,7 +67,7 @@ async::Task<Status> run_local(ShardClient* reader,
                          .reply = async::OneShot<Result<Bytes>>(reader->core().env().scheduler)};
     CrossShardQueue queue{.programs = {&queued}};
     ContendedKeys contended;
-    co_await run_across_shards(reader, writes, &queue, &contended);
+    co_await run_across_shards(reader, reads, writes, &queue, &contended);
     const Result<Bytes> reply = co_await queued.reply;
     co_return reply.status();
 }
@@ -389,6 +390,7 @@ Result<bool> write_in(mvcc::Workspace& workspace, const ElementWrite& write) {
 }  // namespace
 
 async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardClient* reader,
+                                                              Reads* reads,
                                                               Writes* writes,
                                                               CallContext context,
                                                               KeyspaceHandle keyspace,
@@ -410,11 +412,12 @@ async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardClient* reade
     LocalProgram program(reader->core(), context, scan->key, [&](mvcc::Workspace& workspace) {
         found = scan_in(workspace, *scan);
     });
-    KVSTORE_CO_TRY_OK(co_await run_local(reader, writes, keyspace, &program));
+    KVSTORE_CO_TRY_OK(co_await run_local(reader, reads, writes, keyspace, &program));
     co_return found;
 }
 
 async::Task<Result<bool>> write_elements(ShardClient* reader,
+                                         Reads* reads,
                                          Writes* writes,
                                          CallContext context,
                                          KeyspaceHandle keyspace,
@@ -433,21 +436,19 @@ async::Task<Result<bool>> write_elements(ShardClient* reader,
             workspace.roll_back();
         }
     });
-    KVSTORE_CO_TRY_OK(co_await run_local(reader, writes, keyspace, &program));
+    KVSTORE_CO_TRY_OK(co_await run_local(reader, reads, writes, keyspace, &program));
     co_return is_done;
 }
 
-async::Task<Result<bool>> repack_hash(ShardClient* reader,
-                                      Writes* writes,
-                                      KeyspaceHandle keyspace,
-                                      Bytes key) {
+async::Task<Result<bool>> repack_hash(
+    ShardClient* reader, Reads* reads, Writes* writes, KeyspaceHandle keyspace, Bytes key) {
     const Inside inside = reader->core().enter();
     KVSTORE_CO_TRY_OK(inside.status());
     bool is_repacked = false;
     LocalProgram program(reader->core(), CallContext(), key, [&](mvcc::Workspace& workspace) {
         is_repacked = workspace.repack_hash(key);
     });
-    KVSTORE_CO_TRY_OK(co_await run_local(reader, writes, keyspace, &program));
+    KVSTORE_CO_TRY_OK(co_await run_local(reader, reads, writes, keyspace, &program));
     co_return is_repacked;
 }
 

@@ -14,6 +14,7 @@ namespace kvstore::kv {
 // Returns: nullopt: the key is absent.
 // Errors:  kWrongType: it holds a string. Those of Reads::get_many().
 async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardClient* reader,
+                                                              Reads* reads,
                                                               Writes* writes,
                                                               CallContext context,
                                                               KeyspaceHandle keyspace,
@@ -25,15 +26,14 @@ async::Task<Result<std::optional<ElementPage>>> scan_elements(ShardClient* reade
 //          kInvalidArgument: there is no element, or a request id. kTooLarge. Those of
 //          Programs::run_across().
 async::Task<Result<bool>> write_elements(ShardClient* reader,
+                                         Reads* reads,
                                          Writes* writes,
                                          CallContext context,
                                          KeyspaceHandle keyspace,
                                          const ElementWrite* write);
 
 // As mvcc::Workspace::repack_hash(). Errors: those of Programs::run_across().
-async::Task<Result<bool>> repack_hash(ShardClient* reader,
-                                      Writes* writes,
-                                      KeyspaceHandle keyspace,
-                                      Bytes key);
+async::Task<Result<bool>> repack_hash(
+    ShardClient* reader, Reads* reads, Writes* writes, KeyspaceHandle keyspace, Bytes key);
 
 }  // namespace kvstore::kv

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "async/all_of.h"
+#include "base/assert.h"
 #include "kv/shard/key_requests.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/field_timers.h"
@@ -30,18 +30,38 @@ KeysByShard group_by_shard(const Keyspace& keyspace, const std::vector<Bytes>& k
     return groups;
 }
 
-async::Task<Status> FetchingSource::fetch(const std::vector<Bytes>* keys) {
-    KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
-    KeysByShard groups = group_by_shard(keyspace_, *keys);
-    std::vector<async::Task<Status>> reads;
-    for (auto& [id, group] : groups) {
-        reads.push_back(fetch_from(group.first, &group.second));
+async::Task<Status> FetchingSource::fetch(Reads* reads,
+                                          KeyspaceHandle keyspace,
+                                          const std::vector<Bytes>* keys) {
+    KVSTORE_ASSERT(records_.empty() && keyspace.get() == &keyspace_);
+    if (keys->empty()) {
+        co_return Status();
     }
-    const auto done = co_await all_of(&reader_.core().env().scheduler, std::move(reads));
-    for (const Status& status : done) {
-        KVSTORE_CO_TRY_OK(status);
+    KVSTORE_CO_TRY(Records records,
+                   co_await reads->get_many(context_, keyspace, *keys, bytes_max()));
+    // The read goes on in a new keyspace of the same name.
+    KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
+    for (std::size_t i = 0; i < keys->size(); ++i) {
+        const ShardHandle& shard = keyspace_.shard_of((*keys)[i]);
+        // The session lacks the revision of a shard that has appeared during the read.
+        if (context_.session->seen(shard->id()) != Revision()) {
+            confirmed_.insert(shard->id());
+        }
+        keep(shard, (*keys)[i], std::move(records[i]));
     }
     co_return Status();
+}
+
+bool FetchingSource::proves(const std::vector<mvcc::KeyCondition>& conditions) const {
+    const auto has_held = [this](const mvcc::KeyCondition& test) {
+        const auto found = records_.find(test.key);
+        return test.condition.kind == mvcc::ConditionKind::kModRevision &&
+               found != records_.end() &&
+               test.condition.revision ==
+                   (found->second ? found->second->record.mod_revision : Revision());
+    };
+    return !has_fetched_late_ && !has_read_pages_ && !has_listed() &&
+           std::ranges::all_of(conditions, has_held);
 }
 
 std::size_t FetchingSource::bytes_max() const {
@@ -110,6 +130,7 @@ void FetchingSource::forget_last_page() {
 }
 
 storage::Lookup FetchingSource::find(ByteView key, mvcc::Record& record) {
+    has_read_pages_ = has_read_pages_ || mvcc::is_page_key(key);
     if (is_streaming_ && mvcc::is_page_key(key) && !records_.contains(key)) {
         if (!last_page_.empty()) {
             forget_last_page();
@@ -124,8 +145,7 @@ storage::Lookup FetchingSource::find(ByteView key, mvcc::Record& record) {
     }
     if (!records_.contains(key)) {
         has_fetched_late_ = has_fetched_late_ || !mvcc::is_page_key(key);
-        const std::vector<Bytes> keys{Bytes(key)};
-        if (!succeeds(fiber_->await(fetch(&keys)))) {
+        if (!succeeds(fiber_->await(fetch_late(key)))) {
             return storage::Lookup::kMustWait;
         }
     }
@@ -206,19 +226,25 @@ bool FetchingSource::succeeds(const Status& status) {
     return failure_.ok();
 }
 
-async::Task<Status> FetchingSource::fetch_from(ShardHandle shard, std::vector<Bytes>* keys) {
+void FetchingSource::keep(const ShardHandle& shard,
+                          ByteView key,
+                          std::optional<OwnedRecord> record) {
+    reader_.cache_reads().note(shard, key);
+    bytes_ += key.size() + (record ? record->value.size() : 0);
+    records_.try_emplace(Bytes(key), std::move(record));
+}
+
+async::Task<Status> FetchingSource::fetch_late(ByteView key) {
+    KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
+    const ShardHandle shard = keyspace_.shard_of(key);
     const std::size_t room = bytes_max() - std::min(bytes_, bytes_max());
-    GetKeys lookup{.keys = *keys, .values_bytes_max = room};
+    GetKeys lookup{.keys = {Bytes(key)}, .values_bytes_max = room};
     CallContext context = context_;
     if (!confirmed_.insert(shard->id()).second && !confirms_each_read) {
         context.consistency = Consistency::kCausal;
     }
     KVSTORE_CO_TRY(Records records, co_await reader_.read(context, shard, std::move(lookup)));
-    for (std::size_t i = 0; i < keys->size(); ++i) {
-        reader_.cache_reads().note(shard, (*keys)[i]);
-        bytes_ += (*keys)[i].size() + (records[i] ? records[i]->value.size() : 0);
-        records_.try_emplace(std::move((*keys)[i]), std::move(records[i]));
-    }
+    keep(shard, key, std::move(records.front()));
     co_return Status();
 }
 

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "async/fiber.h"
+#include "kv/data/reads.h"
 #include "kv/programs/page_prefetcher.h"
 #include "mvcc/programs/page_stream.h"
 
@@ -19,8 +20,8 @@ using KeysByShard = std::map<ShardId, std::pair<ShardHandle, std::vector<Bytes>>
 
 [[nodiscard]] KeysByShard group_by_shard(const Keyspace& keyspace, const std::vector<Bytes>& keys);
 
-// Each read is of its own moment. Only the commit shows that they fit together. The first read of a
-// shard is linearizable, and later ones show at least as much.
+// The keys of fetch() are of one moment. Each later read is of its own, and only the commit shows that
+// they fit together. The first read of a shard is linearizable, and later ones show at least as much.
 //
 // Lifetime  One attempt of a batch. `context` outlives it, and has a session.
 // Runs on   One core. The functions of RecordSource run on the fiber of wait_on().
@@ -30,8 +31,10 @@ public:
         : reader_(reader), context_(context), keyspace_(keyspace) {}
     virtual ~FetchingSource() = default;
 
-    // Reads keys that the programs are likely to ask for. Requires: they differ.
-    async::Task<Status> fetch(const std::vector<Bytes>* keys);
+    // Reads keys that the programs are likely to ask for. Requires: they differ; it is the first read.
+    async::Task<Status> fetch(Reads* reads,
+                              KeyspaceHandle keyspace,
+                              const std::vector<Bytes>* keys);
     void wait_on(async::Fiber& fiber) { fiber_ = &fiber; }
     // `log` logs a stage of a large copy.
     void stream_to(Callback<async::Task<Status>(const mvcc::Command* stage)> log);
@@ -46,6 +49,8 @@ public:
     [[nodiscard]] std::size_t bytes_max() const;
     // The fetched hashes with a field that expires by `date_ms`.
     [[nodiscard]] std::vector<ByteView> find_hashes_due_by(std::uint64_t date_ms) const;
+    // Whether the programs have read only what fetch() has, and these conditions held at its moment.
+    [[nodiscard]] bool proves(const std::vector<mvcc::KeyCondition>& conditions) const;
     // `stages` raise the revisions of their shards before `command` is applied.
     void add_conditions(const std::vector<mvcc::Command>& stages, mvcc::Command& command) const;
 
@@ -74,7 +79,8 @@ public:
 private:
     bool succeeds(const Status& status);
     void forget_last_page();
-    async::Task<Status> fetch_from(ShardHandle shard, std::vector<Bytes>* keys);
+    void keep(const ShardHandle& shard, ByteView key, std::optional<OwnedRecord> record);
+    async::Task<Status> fetch_late(ByteView key);
     std::optional<mvcc::ScanPage> scan(const ShardHandle& shard, const mvcc::ScanRequest& request);
 
     ShardClient& reader_;
@@ -88,6 +94,7 @@ private:
     std::optional<mvcc::PageStream> stream_;
     bool is_streaming_ = false;
     bool has_fetched_late_ = false;
+    bool has_read_pages_ = false;
     Bytes last_page_;  // that was fetched since streaming began
     std::size_t bytes_ = 0;
     std::uint64_t steps_ = 0;

@@ -9,6 +9,8 @@
 #include "async/all_of.h"
 #include "kv/shard/internal/read_lock.h"
 #include "kv/shard/internal/read_place.h"
+#include "kv/shard/replica_requests.h"
+#include "replication/stuck_status.h"
 
 namespace kvstore::kv {
 namespace {
@@ -19,15 +21,17 @@ constexpr std::uint64_t kNearDeadlineMs = 2 * kClockMarginMs;
 struct LeaderClock {
     ByteView key;               // of its shard
     std::uint64_t date_ms = 0;  // 0: not asked yet
+    Status refusal{};           // of its log
 };
 
 // Asks the leader for its date, once that should have reached `earliest_ms`.
-async::Task<Status> ask_leader(CoreContext* core,
+async::Task<Status> ask_leader(ShardClient* reader,
                                Writes* writes,
                                const CallContext* context,
                                KeyspaceHandle keyspace,
                                LeaderClock* leader,
                                std::uint64_t earliest_ms) {
+    CoreContext* const core = &reader->core();
     if (leader->date_ms != 0) {
         co_await core->env().clock.sleep(std::chrono::milliseconds(earliest_ms - leader->date_ms));
     }
@@ -37,12 +41,21 @@ async::Task<Status> ask_leader(CoreContext* core,
     const mvcc::Command empty{
         .conditions = {{.key = leader->key, .condition = {.kind = mvcc::ConditionKind::kPresent}}}};
     const auto outcome = co_await writes->execute_in_keyspace(context, keyspace, &empty);
-    KVSTORE_CO_TRY_OK(outcome.ok() ? Status() : as_harmless(outcome.status()));
+    std::uint64_t told_ms = 0;
+    if (outcome.ok()) {
+        told_ms = outcome->stamp.milliseconds() - static_cast<std::uint64_t>(ahead_ms);
+    } else if (replication::is_refused_by_log(outcome.status()) &&
+               core->level() >= kLeaderDateLevel) {
+        leader->refusal = outcome.status();
+        KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
+        auto asked = reader->read(*context, keyspace->shard_of(leader->key), GetLeaderDate());
+        KVSTORE_CO_TRY(told_ms, co_await std::move(asked));
+    } else {
+        co_return as_harmless(outcome.status());
+    }
     // Without a replica, this node does not know how far the shard's time is from the date.
-    leader->date_ms =
-        std::clamp(outcome->stamp.milliseconds() - static_cast<std::uint64_t>(ahead_ms),
-                   sent_ms - kClockMarginMs,
-                   std::max(sent_ms, core->now_ms()) + kClockMarginMs);
+    leader->date_ms = std::clamp(
+        told_ms, sent_ms - kClockMarginMs, std::max(sent_ms, core->now_ms()) + kClockMarginMs);
     co_return Status();
 }
 
@@ -52,11 +65,12 @@ bool has_near_deadline(const FetchingSource& source, std::uint64_t date_ms) {
     return !source.find_hashes_due_by(date_ms + kNearDeadlineMs).empty();
 }
 
-async::Task<Result<std::uint64_t>> choose_program_date(CoreContext* core,
-                                                       Writes* writes,
-                                                       const CallContext* context,
-                                                       KeyspaceHandle keyspace,
-                                                       const FetchingSource* source) {
+async::Task<Result<ProgramDate>> choose_program_date(ShardClient* reader,
+                                                     Writes* writes,
+                                                     const CallContext* context,
+                                                     KeyspaceHandle keyspace,
+                                                     const FetchingSource* source) {
+    CoreContext* const core = &reader->core();
     std::map<ShardId, LeaderClock> leaders;
     std::uint64_t date_ms = core->now_ms();
     // The first round finds the latest date. In the second, the other leaders reach it.
@@ -68,7 +82,7 @@ async::Task<Result<std::uint64_t>> choose_program_date(CoreContext* core,
         std::vector<async::Task<Status>> calls;
         for (auto& [id, leader] : leaders) {
             if (leader.date_ms < date_ms) {
-                calls.push_back(ask_leader(core, writes, context, keyspace, &leader, date_ms));
+                calls.push_back(ask_leader(reader, writes, context, keyspace, &leader, date_ms));
             }
         }
         if (calls.empty()) {
@@ -86,7 +100,11 @@ async::Task<Result<std::uint64_t>> choose_program_date(CoreContext* core,
         }
     }
     KVSTORE_CO_TRY_OK(keyspace->check_not_dropped());
-    co_return date_ms;
+    ProgramDate chosen{.date_ms = date_ms};
+    for (const auto& [id, leader] : leaders) {
+        chosen.write_refusal = leader.refusal.ok() ? chosen.write_refusal : leader.refusal;
+    }
+    co_return chosen;
 }
 
 }  // namespace kvstore::kv

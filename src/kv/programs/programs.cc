@@ -131,12 +131,12 @@ async::Task<Result<std::optional<Bytes>>> read_on_replica(ShardClient* reader,
 
 }  // namespace
 
-Programs::Programs(ShardClient& reader, Writes& writes, Programs* home)
+Programs::Programs(ShardClient& reader, Reads& reads, Writes& writes, Programs* home)
     : reader_(reader),
       core_(reader.core()),
       writes_(writes),
       home_(home != nullptr ? *home : *this),
-      queues_(std::make_unique<CrossShardQueues>(reader, writes)) {
+      queues_(std::make_unique<CrossShardQueues>(reader, reads, writes)) {
     home_.by_core_.push_back(this);
 }
 

@@ -20,6 +20,7 @@ using replication::ProgramRunner;
 
 class BatchSender;
 class CrossShardQueues;
+class Reads;
 
 // Lifetime  Owned by its Kv.
 // Runs on   One core.
@@ -28,7 +29,7 @@ public:
     static constexpr std::size_t kProgramBytesMax = mvcc::kValueBytesMax - kVarintBytesMax;
 
     // `home` is null on the main core. Requires: as ShardClient.
-    Programs(ShardClient& reader, Writes& writes, Programs* home);
+    Programs(ShardClient& reader, Reads& reads, Writes& writes, Programs* home);
     Programs(const Programs&) = delete;
     Programs& operator=(const Programs&) = delete;
     ~Programs();

@@ -152,6 +152,7 @@ enum class Type : std::uint8_t {
     kStatus = 14,
     kAdvisoryLock = 15,
     kChangesWithSomeStrings = 16,
+    kLeaderDate = 17,
     kShardPoint = 64,
     kExportRecords = 65,
     kExportChanges = 66,
@@ -272,6 +273,15 @@ void transfer(MessageStream& io,
               TakeAdvisoryLock::Response& to) {
     io.response_header(Family::kTyped);
     io(to.has_waited);
+}
+
+void transfer(MessageStream& io, GetLeaderDate& /*request*/) {
+    io.request_header(Family::kTyped);
+    io.constant(Type::kLeaderDate);
+}
+void transfer(MessageStream& io, const GetLeaderDate& /*request*/, GetLeaderDate::Response& to) {
+    io.response_header(Family::kTyped);
+    io(to);
 }
 
 // ---- types 1 to 14 share one layout, of which each uses a few fields ----
@@ -557,6 +567,7 @@ std::unique_ptr<ShardCall> make_typed_call(Type type) {
         case Type::kRevisions: return call_of(GetRevisions{.accepts_closed = true});
         case Type::kStatus: return call_of(GetReplicaStatus());
         case Type::kAdvisoryLock: return call_of(TakeAdvisoryLock());
+        case Type::kLeaderDate: return call_of(GetLeaderDate());
         case Type::kShardPoint: return call_of(GetShardPoint());
         case Type::kExportRecords: return call_of(ExportRecords());
         case Type::kExportChanges: return call_of(ExportChanges());
@@ -611,6 +622,7 @@ template struct RequestCodec<FindTouchedKeys>;
 template struct RequestCodec<GetDecision>;
 template struct RequestCodec<GetKey>;
 template struct RequestCodec<GetKeys>;
+template struct RequestCodec<GetLeaderDate>;
 template struct RequestCodec<GetLease>;
 template struct RequestCodec<GetReplicaStatus>;
 template struct RequestCodec<GetRevisions>;

@@ -45,6 +45,7 @@ void read_as_responses(ByteView bytes) {
     read_as_response<TakeAdvisoryLock>(bytes);
     read_as_response<GetLease>(bytes);
     read_as_response<GetReplicaStatus>(bytes);
+    read_as_response<GetLeaderDate>(bytes);
     read_as_response<ReadChanges>(bytes);
     read_as_response(bytes, ReadChanges{.strings = mvcc::WantedStrings()});
     read_as_response<ExportRecords>(bytes);

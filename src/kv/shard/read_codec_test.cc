@@ -112,6 +112,13 @@ TEST(ReadCodec, ATurnHasTheDocumentedBytes) {
     expect_bytes(bytes_of_hex("01040000000f070201ac02"), bytes_of_hex("01040001"), call);
 }
 
+TEST(ReadCodec, ALeadersDateHasTheDocumentedBytes) {
+    TypedCall call((GetLeaderDate()));
+    call.response = 300;
+
+    expect_bytes(bytes_of_hex("010400000011"), bytes_of_hex("010400ac02"), call);
+}
+
 TEST(ReadCodec, AScanHasTheReleasedBytes) {
     const Bytes response =
         bytes_of_hex("0102000101016209010161000000006c50c4a0010509020080d8c1a28c340176");

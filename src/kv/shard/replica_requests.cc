@@ -37,4 +37,14 @@ async::Task<Status> GetReplicaStatus::run(LocalRead* here, Response* response) {
     co_return Status();
 }
 
+async::Task<Status> GetLeaderDate::run(LocalRead* here, Response* response) {
+    KVSTORE_CO_TRY_OK(co_await here->shard()->group().read_barrier(here->context().deadline));
+    KVSTORE_CO_TRY_OK(here->shard()->check_not_gone());
+    if (!here->core().own_host().standing(here->shard()->id()).is_leader) {
+        co_return Status(Code::kUnavailable, "this node does not lead the shard any more");
+    }
+    *response = here->replica().now_ms() - static_cast<std::uint64_t>(here->replica().ahead_ms());
+    co_return Status();
+}
+
 }  // namespace kvstore::kv

@@ -58,4 +58,13 @@ struct GetReplicaStatus {
     static async::Task<Status> run(LocalRead* here, Response* response);
 };
 
+inline constexpr Level kLeaderDateLevel{4};
+
+// The date in milliseconds by which the confirmed leader judges expiry. Needs kLeaderDateLevel.
+struct GetLeaderDate {
+    using Response = std::uint64_t;
+    [[nodiscard]] static ReadPolicy policy() { return {.target = ReadPolicy::Target::kLeader}; }
+    static async::Task<Status> run(LocalRead* here, Response* response);
+};
+
 }  // namespace kvstore::kv

@@ -268,14 +268,24 @@ class ThreeNodes(FullDisksCase):
         with nodes[0].redis() as client:
             self.eventually(lambda: client("SELECT", 1) and client("MSET", "a", 1, "b", 2, "z", 3))
             client("HSET", "hash", "f", 4)
+            client("HSET", "fading", "f", 5, "gone", 6)
+            client("HPEXPIRE", "fading", 8000, "FIELDS", 1, "gone")
         self.fill(nodes[0])
         self.expect_refusals(nodes)
+        with nodes[0].redis() as client:
+            client("SELECT", 1)
+            for size in (10_000, 500, 20, 0):  # small writes still fit
+                while client.pipeline([("SET", "c", VALUE[:size])]) == ["OK"]:
+                    pass
+            self.eventually(lambda: client.pipeline([("HGET", "fading", "gone")]) == [None])
         script = "return {redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2])}"
         reads = [
             ([("MULTI",), ("GET", "a"), ("GET", "b"), ("EXEC",)], [b"1", b"2"]),
             ([("MULTI",), ("GET", "a"), ("GET", "z"), ("EXEC",)], [b"1", b"3"]),
             ([("MULTI",), ("GET", "a"), ("HGET", "hash", "f"), ("EXEC",)], [b"1", b"4"]),
             ([("MULTI",), ("GET", "z"), ("HGET", "hash", "f"), ("EXEC",)], [b"3", b"4"]),
+            ([("HGETALL", "fading")], [b"f", b"5"]),
+            ([("MULTI",), ("GET", "z"), ("HLEN", "fading"), ("EXEC",)], [b"3", 1]),
             ([("EVAL_RO", script, 2, "a", "b")], [b"1", b"2"]),
             ([("EVAL", script, 2, "a", "z")], [b"1", b"3"]),
         ]

@@ -31,6 +31,10 @@ async::Task<void> read_transaction(Hub* hub, Slot* slot) {
         slot->finish();  // nobody waits for the outcome any more
         co_return;
     }
+    if (kv::is_outage(records.status())) {
+        slot->on_failed(records.status());
+        co_return;
+    }
     // The read may have gone on in a new keyspace of that name, where watched revisions mean nothing.
     std::optional<kv::CommandOutcome> outcome;
     if (records.ok() && !transaction.keyspace()->is_dropped()) {
@@ -38,8 +42,6 @@ async::Task<void> read_transaction(Hub* hub, Slot* slot) {
     }
     if (outcome) {
         kv::tell_outcome(*outcome, *slot);
-    } else if (kv::is_outage(records.status())) {
-        slot->on_failed(records.status());
     } else {
         slot->session->pipeline().submit_transaction(*slot);
     }
