@@ -112,7 +112,8 @@ void SlotProgram::add_run(Requests requests) {
     const Bytes head = program;
     program.clear();
     is_run = true;
-    may_only_read = false;
+    may_only_read = std::ranges::none_of(
+        requests, [](const Request& one) { return one.spec->has(kFlagWrite); });
     for (const Request& one : requests) {
         redis::put_run_program(program, head, one.arguments());
     }

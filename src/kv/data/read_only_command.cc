@@ -36,6 +36,20 @@ bool conditions_hold(const mvcc::Command& command, const Records& records) {
     return true;
 }
 
+// The shard refuses such a command.
+bool compares_collection(const mvcc::Command& command, const Records& records) {
+    for (std::size_t i = 0; i < command.conditions.size(); ++i) {
+        const mvcc::ConditionKind kind = command.conditions[i].condition.kind;
+        const bool is_on_value = kind == mvcc::ConditionKind::kValue ||
+                                 kind == mvcc::ConditionKind::kValueNot ||
+                                 kind == mvcc::ConditionKind::kAbsentOrValueNot;
+        if (is_on_value && records[i] && records[i]->record.kind != mvcc::ValueKind::kString) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // The place of the branch's first key in keys_of_read_only().
 std::size_t branch_begin(const mvcc::Command& command, bool conditions_held) {
     return command.conditions.size() + (conditions_held ? 0 : command.operations.size());
@@ -72,6 +86,9 @@ std::vector<Bytes> keys_of_read_only(const mvcc::Command& command) {
 }
 
 std::optional<CommandOutcome> evaluate_read_only(const mvcc::Command& command, Records records) {
+    if (compares_collection(command, records)) {
+        return std::nullopt;
+    }
     CommandOutcome outcome{.conditions_held = conditions_hold(command, records)};
     const auto& branch = outcome.conditions_held ? command.operations : command.else_operations;
     std::size_t place = branch_begin(command, outcome.conditions_held);

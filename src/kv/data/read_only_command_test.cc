@@ -162,6 +162,16 @@ TEST_F(KvReadOnly, ItIsLinearizableAlsoForAWeakerCaller) {
     EXPECT_TRUE(outcome->operations.at(0).had_previous);
 }
 
+TEST_F(KvReadOnly, AConditionOnTheValueOfACollectionIsLeftToTheShard) {
+    mvcc::Command command = gets_of({"a"});
+    command.conditions = {{.key = "z", .condition = {.kind = ConditionKind::kValue, .value = "1"}}};
+    OwnedRecord hash;
+    hash.record.kind = mvcc::ValueKind::kHash;
+
+    EXPECT_FALSE(evaluate_read_only(command, {hash, std::nullopt}).has_value());
+    EXPECT_TRUE(evaluate_read_only(command, {OwnedRecord(), std::nullopt}).has_value());
+}
+
 TEST_F(KvReadOnly, LargeValuesComeThroughTheLog) {
     const Bytes large(1U << 20U, 'x');
     put("a", large);

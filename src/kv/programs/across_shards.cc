@@ -228,6 +228,10 @@ private:
         // No commit validates the reads behind a table's refusal.
         source.confirms_each_read = retry_.count() >= kTriesWithoutReadLock ||
                                     (source.tables() != nullptr && !source.tables()->all.empty());
+        // On contended keys, such a read would take locks that a writing program has no use for.
+        source.prefers_one_moment =
+            !has_advisory_lock_ &&
+            std::ranges::all_of(batch(), [](auto* one) { return one->call->may_only_read; });
         KVSTORE_CO_TRY_OK(co_await source.fetch(&reads_, keyspace_, &keys_));
         ProgramDate date{.date_ms = reader_.core().now_ms()};
         const bool asks_for_date = has_near_deadline(source, date.date_ms);
@@ -306,7 +310,7 @@ private:
             const QueuedProgram& program = *queue_.programs[replies.size()];
             source.step_limit = replies.empty() ? UINT64_MAX : steps_max;
             workspace.begin_program();
-            program.runner->run(program.call->program, workspace, replies.emplace_back());
+            program.runner->run(program.call->next_program(), workspace, replies.emplace_back());
             // It would delay the others, or lack the room that they use. It begins the next batch.
             if (source.has_passed_step_limit()) {
                 workspace.roll_back();

@@ -503,6 +503,9 @@ async::Task<void> BatchSender::run_across(ProgramCall* call) {
     co_await async::yield(core_.env().scheduler);  // out of the shard's outcome
     Result<Bytes> ran = co_await programs_.run_across(keyspace_, call);
     paused_senders_.erase(call->sender);
+    if (!call->is_at_last_program()) {
+        waiting_.push_front({.call = call, .since = core_.env().clock.now()});
+    }
     send_soon();
     ran.ok() ? reply(call, *ran, *ran) : fail_one(call, ran.status());
 }

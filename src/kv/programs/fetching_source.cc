@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "async/all_of.h"
 #include "base/assert.h"
 #include "kv/shard/key_requests.h"
 #include "mvcc/page_key.h"
@@ -34,9 +35,34 @@ async::Task<Status> FetchingSource::fetch(Reads* reads,
                                           KeyspaceHandle keyspace,
                                           const std::vector<Bytes>* keys) {
     KVSTORE_ASSERT(records_.empty() && keyspace.get() == &keyspace_);
-    if (keys->empty()) {
-        co_return Status();
+    KVSTORE_CO_TRY_OK(keyspace_.check_not_dropped());
+    const KeysByShard groups = group_by_shard(keyspace_, *keys);
+    // For keys on other nodes, one moment costs a second round trip.
+    const auto is_local = [](const auto& group) {
+        return group.second.first->group().has_replica();
+    };
+    if (groups.size() > 1 && prefers_one_moment && std::ranges::all_of(groups, is_local)) {
+        // The limit is for each shard.
+        if (const Status read = co_await fetch_together(reads, keyspace, keys);
+            read.code() != Code::kTooLarge) {
+            co_return read;
+        }
     }
+    is_of_one_moment_ = groups.size() <= 1;
+    std::vector<async::Task<Status>> calls;
+    for (const auto& [id, group] : groups) {
+        calls.push_back(fetch_together(reads, keyspace, &group.second));
+    }
+    const auto done = co_await all_of(&reader_.core().env().scheduler, std::move(calls));
+    for (const Status& status : done) {
+        KVSTORE_CO_TRY_OK(status);
+    }
+    co_return Status();
+}
+
+async::Task<Status> FetchingSource::fetch_together(Reads* reads,
+                                                   KeyspaceHandle keyspace,
+                                                   const std::vector<Bytes>* keys) {
     KVSTORE_CO_TRY(Records records,
                    co_await reads->get_many(context_, keyspace, *keys, bytes_max()));
     // The read goes on in a new keyspace of the same name.
@@ -60,8 +86,7 @@ bool FetchingSource::proves(const std::vector<mvcc::KeyCondition>& conditions) c
                test.condition.revision ==
                    (found->second ? found->second->record.mod_revision : Revision());
     };
-    return !has_fetched_late_ && !has_read_pages_ && !has_listed() &&
-           std::ranges::all_of(conditions, has_held);
+    return is_of_one_moment_ && !has_listed() && std::ranges::all_of(conditions, has_held);
 }
 
 std::size_t FetchingSource::bytes_max() const {
@@ -130,7 +155,7 @@ void FetchingSource::forget_last_page() {
 }
 
 storage::Lookup FetchingSource::find(ByteView key, mvcc::Record& record) {
-    has_read_pages_ = has_read_pages_ || mvcc::is_page_key(key);
+    is_of_one_moment_ = is_of_one_moment_ && records_.contains(key);
     if (is_streaming_ && mvcc::is_page_key(key) && !records_.contains(key)) {
         if (!last_page_.empty()) {
             forget_last_page();

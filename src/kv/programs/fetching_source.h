@@ -20,8 +20,8 @@ using KeysByShard = std::map<ShardId, std::pair<ShardHandle, std::vector<Bytes>>
 
 [[nodiscard]] KeysByShard group_by_shard(const Keyspace& keyspace, const std::vector<Bytes>& keys);
 
-// The keys of fetch() are of one moment. Each later read is of its own, and only the commit shows that
-// they fit together. The first read of a shard is linearizable, and later ones show at least as much.
+// Each read is of its own moment, so a validation must show that they fit together, unless proves()
+// does. The first read of a shard is linearizable, and later ones show at least as much.
 //
 // Lifetime  One attempt of a batch. `context` outlives it, and has a session.
 // Runs on   One core. The functions of RecordSource run on the fiber of wait_on().
@@ -49,7 +49,7 @@ public:
     [[nodiscard]] std::size_t bytes_max() const;
     // The fetched hashes with a field that expires by `date_ms`.
     [[nodiscard]] std::vector<ByteView> find_hashes_due_by(std::uint64_t date_ms) const;
-    // Whether the programs have read only what fetch() has, and these conditions held at its moment.
+    // Whether the programs have read only records of one moment, at which these conditions held.
     [[nodiscard]] bool proves(const std::vector<mvcc::KeyCondition>& conditions) const;
     // `stages` raise the revisions of their shards before `command` is applied.
     void add_conditions(const std::vector<mvcc::Command>& stages, mvcc::Command& command) const;
@@ -75,11 +75,16 @@ public:
     bool are_watched_keys_missing = true;
     // Makes all reads linearizable. Others ignore locks, and judge expiry by this node's clock.
     bool confirms_each_read = false;
+    // Makes fetch() read all shards at one moment, where that needs no further round.
+    bool prefers_one_moment = false;
 
 private:
     bool succeeds(const Status& status);
     void forget_last_page();
     void keep(const ShardHandle& shard, ByteView key, std::optional<OwnedRecord> record);
+    async::Task<Status> fetch_together(Reads* reads,
+                                       KeyspaceHandle keyspace,
+                                       const std::vector<Bytes>* keys);
     async::Task<Status> fetch_late(ByteView key);
     std::optional<mvcc::ScanPage> scan(const ShardHandle& shard, const mvcc::ScanRequest& request);
 
@@ -94,8 +99,8 @@ private:
     std::optional<mvcc::PageStream> stream_;
     bool is_streaming_ = false;
     bool has_fetched_late_ = false;
-    bool has_read_pages_ = false;
-    Bytes last_page_;  // that was fetched since streaming began
+    bool is_of_one_moment_ = true;  // all records that the programs have read
+    Bytes last_page_;               // that was fetched since streaming began
     std::size_t bytes_ = 0;
     std::uint64_t steps_ = 0;
     std::uint64_t steps_at_yield_ = 0;

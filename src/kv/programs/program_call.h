@@ -66,8 +66,8 @@ public:
     // Programs::submit() sets it for a closing shard. The program is then routed again if it has
     // to be, and later ones may overtake it.
     bool is_movable = false;
-    // It is no run, and none of its commands is known to write. If the leader can log nothing, it is
-    // tried as a program across shards, which needs the log only if it does write.
+    // None of its commands is known to write, although a script may. If the leader can log nothing,
+    // it is tried as a program across shards, which needs the log only if it does write.
     bool may_only_read = false;
     bool runs_alone = false;  // it shares its batch with no other program
     // The caller may set it at any time. If the program has not been sent for the last time yet, an

@@ -123,6 +123,13 @@ class SharedCluster(DividedCase):
 
 
 class RedisDivided(DividedCase):
+    def test_a_script_may_name_more_than_it_could_read(self) -> None:
+        redis = self.client(self.divided(1, "--limits-command-bytes-max", "16MiB")[0])
+        for key in KEYS:
+            redis("SET", key, bytes(5 << 20))
+
+        self.assertEqual(redis("EVAL", "return redis.call('STRLEN', KEYS[1])", 4, *KEYS), 5 << 20)
+
     def test_mget_never_shows_half_of_an_mset_on_one_core(self) -> None:
         self.check_no_mixture(self.divided(1, "--cores", "1"))
 

@@ -47,6 +47,12 @@ class FullDisksCase(ClusterTestCase):
             keys.append(f"k{len(keys)}")
         return keys
 
+    def fill_log(self, client, key):
+        """Small writes still fit after fill()."""
+        for size in (10_000, 500, 20, 0):
+            while client.pipeline([("SET", key, VALUE[:size])]) == ["OK"]:
+                pass
+
     def expect_refusals(self, nodes):
         for node in nodes:
             self.eventually(lambda n=node: "disk" in str(self.write(n, "refused")))
@@ -103,14 +109,22 @@ class OneNode(FullDisksCase):
             self.assertIn("disk", str(client.pipeline([("SET", "long", VALUE * 8)])))
         self.play([node], ["first"])
 
+    def test_a_pipeline_of_scripts_that_only_read(self):
+        self.add_disks("n1")
+        node = self.started(*FLAGS, data_dir=self.place("n1"))
+        with node.redis() as client:
+            client("MSET", "a", 1, "b", 2, "c", 3)
+            self.fill(node)
+            self.fill_log(client, "k")
+            scripts = [("EVAL_RO", "return redis.call('GET', KEYS[1])", 1, key) for key in "abc"]
+            self.assertEqual(client.pipeline(scripts), [b"1", b"2", b"3"])
+
     def test_a_client_can_watch_a_missing_key(self):
         self.add_disks("n1")
         node = self.started(*FLAGS, data_dir=self.place("n1"))
         self.fill(node)
-        with node.redis() as client:  # small writes still fit
-            for size in (10_000, 500, 20, 0):
-                while client.pipeline([("SET", "k", VALUE[:size])]) == ["OK"]:
-                    pass
+        with node.redis() as client:
+            self.fill_log(client, "k")
             self.assertEqual(client.pipeline([("WATCH", "w"), ("GET", "w")]), ["OK", None])
 
             # The shard has not registered the key, so it cannot notice this change.
@@ -274,9 +288,7 @@ class ThreeNodes(FullDisksCase):
         self.expect_refusals(nodes)
         with nodes[0].redis() as client:
             client("SELECT", 1)
-            for size in (10_000, 500, 20, 0):  # small writes still fit
-                while client.pipeline([("SET", "c", VALUE[:size])]) == ["OK"]:
-                    pass
+            self.fill_log(client, "c")
             self.eventually(lambda: client.pipeline([("HGET", "fading", "gone")]) == [None])
         script = "return {redis.call('GET', KEYS[1]), redis.call('GET', KEYS[2])}"
         reads = [
@@ -293,10 +305,8 @@ class ThreeNodes(FullDisksCase):
         for node in nodes:
             with node.redis() as client:
                 client("SELECT", 1)
-                for size in (10_000, 500, 20, 0):  # small writes still fit
-                    for key in ("c", "y"):
-                        while client.pipeline([("SET", key, VALUE[:size])]) == ["OK"]:
-                            pass
+                self.fill_log(client, "c")
+                self.fill_log(client, "y")
                 for commands, expected in reads:
                     self.assertEqual(client.pipeline(commands)[-1], expected, commands)
                 reading, writing = ("EVAL", script, 2, "a", "b"), ("EVAL", "return redis.call('INCR', 'a')", 1, "a")
