@@ -30,21 +30,31 @@ std::uint64_t request_fingerprint(ByteView program, const kv::CallContext& conte
     return Decoder(digest).big_endian64();
 }
 
-// A script may write too.
-bool has_write_command(const Slot& slot) {
-    if (slot.transaction == nullptr) {
-        return slot.spec->has(kFlagWrite);
+using Writing = kv::ProgramCall::Writing;
+
+Writing writing_of(const CommandSpec& spec) {
+    if (spec.has(kFlagWrite)) {
+        return Writing::kLikely;
     }
-    return std::ranges::any_of(slot.transaction->steps(), [](const TransactionStep& step) {
-        return step.spec->has(kFlagWrite);
-    });
+    return spec.has(kFlagScript) && !spec.has(kFlagReadonly) ? Writing::kPossible : Writing::kNever;
+}
+
+Writing writing_of(const Slot& slot) {
+    if (slot.transaction == nullptr) {
+        return writing_of(*slot.spec);
+    }
+    Writing most = Writing::kNever;
+    for (const TransactionStep& step : slot.transaction->steps()) {
+        most = std::max(most, writing_of(*step.spec));
+    }
+    return most;
 }
 
 security::Verb key_verb_of(const Slot& slot) {
     if (slot.transaction == nullptr) {
         return slot.spec->key_verb();
     }
-    return has_write_command(slot) ? security::Verb::kWrite : security::Verb::kRead;
+    return writing_of(slot) == Writing::kLikely ? security::Verb::kWrite : security::Verb::kRead;
 }
 
 }  // namespace
@@ -72,7 +82,7 @@ Status SlotProgram::begin(Attempt which) {
         .is_monitored = hub_.is_observed() && hub_.monitors().has_any(),
         .database = client.client().database};
     runs_alone = false;
-    may_only_read = !has_write_command(slot_);
+    writing = writing_of(slot_);
     if (const Tracker* const tracking = client.tracker()) [[unlikely]] {
         // With watched keys it may begin after later commands, which have their own CLIENT CACHING.
         head.is_tracked = tracking->tracks_reads() ||
@@ -112,9 +122,8 @@ void SlotProgram::add_run(Requests requests) {
     const Bytes head = program;
     program.clear();
     is_run = true;
-    may_only_read = std::ranges::none_of(
-        requests, [](const Request& one) { return one.spec->has(kFlagWrite); });
     for (const Request& one : requests) {
+        writing = std::max(writing, writing_of(*one.spec));
         redis::put_run_program(program, head, one.arguments());
     }
 }

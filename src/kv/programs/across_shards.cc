@@ -228,10 +228,9 @@ private:
         // No commit validates the reads behind a table's refusal.
         source.confirms_each_read = retry_.count() >= kTriesWithoutReadLock ||
                                     (source.tables() != nullptr && !source.tables()->all.empty());
-        // On contended keys, such a read would take locks that a writing program has no use for.
-        source.prefers_one_moment =
-            !has_advisory_lock_ &&
-            std::ranges::all_of(batch(), [](auto* one) { return one->call->may_only_read; });
+        // For keys that have just changed that takes a second round, which a commit has no use for.
+        source.prefers_one_moment = std::ranges::all_of(
+            batch(), [](auto* one) { return one->call->writing == ProgramCall::Writing::kNever; });
         KVSTORE_CO_TRY_OK(co_await source.fetch(&reads_, keyspace_, &keys_));
         ProgramDate date{.date_ms = reader_.core().now_ms()};
         const bool asks_for_date = has_near_deadline(source, date.date_ms);

@@ -65,8 +65,8 @@ async::Task<void> propose_release(Proposer* proposer, ShardId shard, mvcc::Contr
 
 // A read would overtake the client's earlier writes that the leader has taken.
 bool may_run_without_log(const ProgramCall& call, const Status& refusal) {
-    return call.may_only_read && call.follows_lane == 0 && !call.request.is_set() &&
-           replication::is_refused_by_log(refusal);
+    return call.writing != ProgramCall::Writing::kLikely && call.follows_lane == 0 &&
+           !call.request.is_set() && replication::is_refused_by_log(refusal);
 }
 
 }  // namespace

@@ -75,7 +75,7 @@ public:
     bool are_watched_keys_missing = true;
     // Makes all reads linearizable. Others ignore locks, and judge expiry by this node's clock.
     bool confirms_each_read = false;
-    // Makes fetch() read all shards at one moment, where that needs no further round.
+    // Makes fetch() read all shards at one moment, if this node has their replicas.
     bool prefers_one_moment = false;
 
 private:

@@ -24,6 +24,9 @@ namespace kvstore::kv {
 // Runs on   The core that submits it.
 class ProgramCall {
 public:
+    // kPossible: it has a script, but no write command.
+    enum class Writing : std::uint8_t { kNever, kPossible, kLikely };
+
     // The program has run, and what it has written is applied.
     // `reply` lies in `buffer`. The callee may overwrite it, and the view ends with the call.
     virtual void on_reply(ByteView reply, Bytes& buffer) = 0;
@@ -66,9 +69,9 @@ public:
     // Programs::submit() sets it for a closing shard. The program is then routed again if it has
     // to be, and later ones may overtake it.
     bool is_movable = false;
-    // None of its commands is known to write, although a script may. If the leader can log nothing,
-    // it is tried as a program across shards, which needs the log only if it does write.
-    bool may_only_read = false;
+    // Only chooses the way on which it runs. If the leader can log nothing, one that need not write
+    // is tried as a program across shards, which needs the log only if it does write.
+    Writing writing = Writing::kLikely;
     bool runs_alone = false;  // it shares its batch with no other program
     // The caller may set it at any time. If the program has not been sent for the last time yet, an
     // empty one runs in its place, whose reply is empty.
