@@ -70,7 +70,7 @@ public:
 
     // ---- starting a command ----
 
-    // Records the size of the request that starts next, and whether the input ends with it.
+    // Records the size of the request that starts next, and whether it is an EXEC that ends the input.
     void note_request(std::size_t bytes, bool is_last) {
         request_bytes_ = bytes;
         is_last_request_ = is_last;

@@ -395,7 +395,10 @@ bool Session::run_alone(const Request& request, std::size_t begin) {
     if (request.count == 0) {
         return true;
     }
-    pipeline_.note_request(request.end - begin, request.end == connection_.input().size());
+    pipeline_.note_request(request.end - begin,
+                           transaction_.is_open() && request.spec != nullptr &&
+                               request.spec->has(kFlagEndsMulti) &&
+                               request.end == connection_.input().size());
     const bool has_started = has_mode_ || is_guarded_ || hub_.meter().is_tracing()
                                  ? dispatch_traced(request.spec, request.arguments())
                                  : dispatch(request.spec, request.arguments());
