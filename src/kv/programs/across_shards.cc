@@ -221,17 +221,21 @@ private:
         co_return done;
     }
 
+    async::Task<Status> fetch_named_keys(FetchingSource& source) {
+        // No commit validates the reads behind a table's refusal.
+        source.confirms_each_read = retry_.count() >= kTriesWithoutReadLock ||
+                                    (source.tables() != nullptr && !source.tables()->all.empty());
+        // One moment takes a second round for keys that have just changed, and no commit needs it.
+        source.prefers_one_moment = std::ranges::all_of(
+            batch(), [](auto* one) { return one->call->writing == ProgramCall::Writing::kNever; });
+        return source.fetch(&reads_, keyspace_, &keys_);
+    }
+
     async::Task<Status> run_and_commit(std::optional<ReadLock>* read_lock) {
         KVSTORE_CO_TRY_OK(keyspace_->check_not_dropped());
         layout_ = keyspace_->layout();
         FetchingSource source(reader_, context_, *keyspace_);
-        // No commit validates the reads behind a table's refusal.
-        source.confirms_each_read = retry_.count() >= kTriesWithoutReadLock ||
-                                    (source.tables() != nullptr && !source.tables()->all.empty());
-        // For keys that have just changed that takes a second round, which a commit has no use for.
-        source.prefers_one_moment = std::ranges::all_of(
-            batch(), [](auto* one) { return one->call->writing == ProgramCall::Writing::kNever; });
-        KVSTORE_CO_TRY_OK(co_await source.fetch(&reads_, keyspace_, &keys_));
+        KVSTORE_CO_TRY_OK(co_await fetch_named_keys(source));
         ProgramDate date{.date_ms = reader_.core().now_ms()};
         const bool asks_for_date = has_near_deadline(source, date.date_ms);
         if (asks_for_date) {
