@@ -28,7 +28,7 @@ async::Task<void> read_transaction(Hub* hub, Slot* slot) {
                                           access::CacheUse::kIgnore);
     Result<kv::Records> records = co_await std::move(reading);
     if (slot->session == nullptr) {
-        slot->finish();  // nobody waits for the outcome any more
+        slot->finish();  // the client has disconnected or already has an error reply
         co_return;
     }
     if (kv::is_outage(records.status())) {
