@@ -16,6 +16,7 @@
 #include "kv/types/keyspace_record.h"
 #include "mvcc/programs/late_renewal.h"
 #include "mvcc/table/definitions.h"
+#include "replication/refusals.h"
 
 namespace kvstore::kv {
 namespace {
@@ -37,10 +38,6 @@ constexpr std::size_t kBytesPerStepMax = 32;
 constexpr std::uint64_t kSharedStepsMax = mvcc::RecordSource::kStepsMax / 2;
 // Of one advisory lock.
 constexpr std::size_t kAdvisoryLockKeysMax = 64;
-
-Status keys_changed_status() {
-    return {Code::kLocked, "the keys keep changing; nothing was done, try again"};
-}
 
 mvcc::Command missing_keys_of(const mvcc::Command& command) {
     mvcc::Command check{.conditions = command.conditions};
@@ -361,7 +358,7 @@ private:
             auto reading = execute_read_only(&reader_, context_, keyspace_, &plan->command);
             KVSTORE_CO_TRY(const std::optional<CommandOutcome> read, co_await std::move(reading));
             if (read) {
-                co_return read->conditions_held ? Status() : keys_changed_status();
+                co_return read->conditions_held ? Status() : replication::keys_changed_status();
             }
         }
         const Status staged = co_await write_stages(plan);
@@ -394,7 +391,7 @@ private:
             keys_.clear();
             are_watched_keys_missing_ = size_ > 1;  // it may be the key of a later program
         }
-        co_return keys_changed_status();
+        co_return replication::keys_changed_status();
     }
 
     async::Task<Status> write_stages(const mvcc::CommitPlan* plan) {
@@ -409,7 +406,7 @@ private:
         const auto staged = co_await writes_.execute_in_keyspace(&context_, keyspace_, stage);
         KVSTORE_CO_TRY_OK(staged.ok() ? Status() : as_harmless(staged.status()));
         if (!staged->conditions_held) {
-            co_return keys_changed_status();
+            co_return replication::keys_changed_status();
         }
         markers_[Bytes(stage->operations.front().key)] = staged->revision;
         co_return Status();

@@ -12,8 +12,8 @@
 #include "mvcc/ledger/requests.h"
 #include "replication/programs/followed_lanes.h"
 #include "replication/programs/long_programs.h"
+#include "replication/refusals.h"
 #include "replication/replica/lock_queue.h"
-#include "replication/stuck_status.h"
 
 namespace kvstore::kv {
 namespace {

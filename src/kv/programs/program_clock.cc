@@ -10,7 +10,7 @@
 #include "kv/shard/internal/read_lock.h"
 #include "kv/shard/internal/read_place.h"
 #include "kv/shard/replica_requests.h"
-#include "replication/stuck_status.h"
+#include "replication/refusals.h"
 
 namespace kvstore::kv {
 namespace {

@@ -28,8 +28,4 @@ inline constexpr std::int64_t kIsLongProgram = 4;
     return {Code::kLocked, std::string(busy_status().message())};
 }
 
-[[nodiscard]] inline bool is_same_refusal(const Status& one, const Status& other) {
-    return one.code() == other.code() && one.message() == other.message();
-}
-
 }  // namespace kvstore::replication

@@ -10,6 +10,7 @@
 #include "mvcc/programs/late_renewal.h"
 #include "replication/programs/long_programs.h"
 #include "replication/programs/staged_replies.h"
+#include "replication/refusals.h"
 #include "replication/replica/awaited_proposal.h"
 
 namespace kvstore::replication {
@@ -78,7 +79,7 @@ bool LongRun::begin_attempt() {
         return false;
     }
     if (++attempt_count_ > 2 * kAttemptsWithKeysMax) {
-        return reader_.note({Code::kLocked, "the keys keep changing; nothing was done, try again"});
+        return reader_.note(keys_changed_status());
     }
     abandon_stages();
     workspace_ = nullptr;

@@ -20,6 +20,7 @@
 #include "replication/programs/long_run.h"
 #include "replication/programs/pass.h"
 #include "replication/programs/staged_replies.h"
+#include "replication/refusals.h"
 
 namespace kvstore::replication {
 namespace {
@@ -305,7 +306,7 @@ async::Task<void> ProgramQueue::serve(bool is_in_outcome) {
 void ProgramQueue::run_again(BatchPtr batch) {
     Status why = check(*batch);
     if (why.ok() && ++batch->conflicts > kConflictsMax) {
-        why = Status(Code::kLocked, "the keys keep changing; nothing was done, try again");
+        why = keys_changed_status();
     }
     if (!why.ok()) {
         fail(std::move(batch), why);

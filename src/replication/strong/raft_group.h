@@ -30,6 +30,7 @@
 #include "replication/programs/program_queue.h"
 #include "replication/raft_timing.h"
 #include "replication/reads/replica_directory.h"
+#include "replication/refusals.h"
 #include "replication/replica/apply_loop.h"
 #include "replication/replica/commit_watch.h"
 #include "replication/replica/group_meta.h"
@@ -52,7 +53,6 @@
 #include "replication/strong/log_replayer.h"
 #include "replication/strong/open_bundle.h"
 #include "replication/strong/returned_commands.h"
-#include "replication/stuck_status.h"
 #include "storage/engine.h"
 #include "storage/wal/wal.h"
 
