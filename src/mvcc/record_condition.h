@@ -11,6 +11,12 @@ namespace kvstore::mvcc {
     return kind < ConditionKind::kRange || kind == ConditionKind::kAbsentOrValueNot;
 }
 
+// Such a condition applies only to a string.
+[[nodiscard]] constexpr bool compares_value(const Condition& condition) {
+    return condition.kind == ConditionKind::kValue || condition.kind == ConditionKind::kValueNot ||
+           condition.kind == ConditionKind::kAbsentOrValueNot;
+}
+
 // `record` is null if the key is absent. Requires: is_decided_by_record().
 [[nodiscard]] bool holds_for(const Condition& condition, const Record* record);
 

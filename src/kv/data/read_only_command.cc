@@ -39,11 +39,8 @@ bool conditions_hold(const mvcc::Command& command, const Records& records) {
 // The shard refuses such a command.
 bool compares_collection(const mvcc::Command& command, const Records& records) {
     for (std::size_t i = 0; i < command.conditions.size(); ++i) {
-        const mvcc::ConditionKind kind = command.conditions[i].condition.kind;
-        const bool is_on_value = kind == mvcc::ConditionKind::kValue ||
-                                 kind == mvcc::ConditionKind::kValueNot ||
-                                 kind == mvcc::ConditionKind::kAbsentOrValueNot;
-        if (is_on_value && records[i] && records[i]->record.kind != mvcc::ValueKind::kString) {
+        if (mvcc::compares_value(command.conditions[i].condition) && records[i] &&
+            records[i]->record.kind != mvcc::ValueKind::kString) {
             return true;
         }
     }

@@ -10,6 +10,7 @@
 #include "mvcc/internal/condition.h"
 #include "mvcc/planted_bugs.h"
 #include "mvcc/programs/revision_break.h"
+#include "mvcc/record_condition.h"
 #include "mvcc/scan_request.h"
 
 namespace kvstore::mvcc::internal {

@@ -11,10 +11,4 @@ namespace kvstore::mvcc::internal {
 // value to compare either.
 [[nodiscard]] bool holds(const Condition& condition, const Found& found);
 
-// Such a condition applies only to a string.
-[[nodiscard]] constexpr bool compares_value(const Condition& condition) {
-    return condition.kind == ConditionKind::kValue || condition.kind == ConditionKind::kValueNot ||
-           condition.kind == ConditionKind::kAbsentOrValueNot;
-}
-
 }  // namespace kvstore::mvcc::internal

@@ -16,6 +16,7 @@
 #include "mvcc/planted_bugs.h"
 #include "mvcc/previous.h"
 #include "mvcc/put_cause.h"
+#include "mvcc/record_condition.h"
 
 namespace kvstore::mvcc::internal {
 namespace {
