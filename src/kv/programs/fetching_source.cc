@@ -154,27 +154,37 @@ void FetchingSource::forget_last_page() {
     }
 }
 
-storage::Lookup FetchingSource::find(ByteView key, mvcc::Record& record) {
-    is_of_one_moment_ = is_of_one_moment_ && records_.contains(key);
-    if (is_streaming_ && mvcc::is_page_key(key) && !records_.contains(key)) {
+bool FetchingSource::fetch_missing(ByteView key) {
+    is_of_one_moment_ = false;
+    if (!mvcc::is_page_key(key)) {
+        has_fetched_late_ = true;
+        return succeeds(fiber_->await(fetch_late(key)));
+    }
+    if (is_streaming_) {
         if (!last_page_.empty()) {
             forget_last_page();
         }
         last_page_ = key;
     }
-    if (mvcc::is_page_key(key) && !records_.contains(key) && bytes_ < bytes_max()) {
+    if (bytes_ < bytes_max()) {
         if (std::optional<OwnedRecord> page = fiber_->await(prefetcher_.take(key))) {
             bytes_ += key.size() + page->value.size();
             records_.emplace(key, std::move(page));
+            return true;
         }
     }
-    if (!records_.contains(key)) {
-        has_fetched_late_ = has_fetched_late_ || !mvcc::is_page_key(key);
-        if (!succeeds(fiber_->await(fetch_late(key)))) {
+    return succeeds(fiber_->await(fetch_late(key)));
+}
+
+storage::Lookup FetchingSource::find(ByteView key, mvcc::Record& record) {
+    auto place = records_.find(key);
+    if (place == records_.end()) {
+        if (!fetch_missing(key)) {
             return storage::Lookup::kMustWait;
         }
+        place = records_.find(key);
     }
-    const std::optional<OwnedRecord>& found = records_.find(key)->second;
+    const std::optional<OwnedRecord>& found = place->second;
     if (!found) {
         return storage::Lookup::kAbsent;
     }

@@ -85,6 +85,8 @@ private:
     async::Task<Status> fetch_together(Reads* reads,
                                        KeyspaceHandle keyspace,
                                        const std::vector<Bytes>* keys);
+    // Returns: whether `records_` has the key now.
+    bool fetch_missing(ByteView key);
     async::Task<Status> fetch_late(ByteView key);
     std::optional<mvcc::ScanPage> scan(const ShardHandle& shard, const mvcc::ScanRequest& request);
 
