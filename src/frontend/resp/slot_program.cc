@@ -50,11 +50,11 @@ Writing writing_of(const Slot& slot) {
     return most;
 }
 
-security::Verb key_verb_of(const Slot& slot) {
+security::Verb key_verb_of(const Slot& slot, Writing writing) {
     if (slot.transaction == nullptr) {
         return slot.spec->key_verb();
     }
-    return writing_of(slot) == Writing::kLikely ? security::Verb::kWrite : security::Verb::kRead;
+    return writing == Writing::kLikely ? security::Verb::kWrite : security::Verb::kRead;
 }
 
 }  // namespace
@@ -94,8 +94,9 @@ Status SlotProgram::begin(Attempt which) {
     Bytes channel_permissions;
     if (access::Access& access = hub_.access(); access.is_guarded()) {
         caller_.caller = client.reads().caller;
-        KVSTORE_TRY(key_permissions,
-                    access.authorizer().export_permissions(caller_, keyspace, key_verb_of(slot_)));
+        KVSTORE_TRY(
+            key_permissions,
+            access.authorizer().export_permissions(caller_, keyspace, key_verb_of(slot_, writing)));
         channel_permissions = redis::publish_permissions_of(access, caller_);
         head.key_permissions = key_permissions;
         head.channel_permissions = channel_permissions;
