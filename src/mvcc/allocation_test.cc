@@ -11,8 +11,6 @@
 namespace kvstore::mvcc {
 namespace {
 
-using kvstore::testing::allocation_count;
-
 class SilentSink final : public ApplySink {
 public:
     void on_operation(std::size_t /*at*/, const OperationResult& /*result*/) override {}

@@ -11,7 +11,6 @@
 namespace kvstore::rpc {
 namespace {
 
-using kvstore::testing::allocation_count;
 using testing::kTopic;
 using testing::Outcome;
 using testing::TestCluster;

@@ -6,7 +6,7 @@
 #include <cstdlib>
 #include <new>
 
-namespace kvstore::testing {
+namespace kvstore {
 
 // Since the program began.
 inline std::size_t& allocation_count() {
@@ -14,11 +14,11 @@ inline std::size_t& allocation_count() {
     return count;
 }
 
-}  // namespace kvstore::testing
+}  // namespace kvstore
 
 // NOLINTBEGIN(cppcoreguidelines-no-malloc, misc-new-delete-overloads, misc-definitions-in-headers)
 void* operator new(std::size_t size) {
-    ++kvstore::testing::allocation_count();
+    ++kvstore::allocation_count();
     void* room = std::malloc(size == 0 ? 1 : size);
     if (room == nullptr) {
         std::abort();
