@@ -2,22 +2,14 @@
 
 # mypy: disable-error-code="no-untyped-call"
 
-import unittest
 from typing import Any
 
+from harness.contract import Contract
 from harness.server import ServerTestCase
-
-try:
-    from harness.contract import Contract
-
-    HAS_YAML = True
-except ImportError:
-    HAS_YAML = False
 
 SPACE = "keyspace=parts"
 
 
-@unittest.skipUnless(HAS_YAML, "PyYAML is not installed; ./dev setup installs it")
 class ShardsTestCase(ServerTestCase):
     """Keys that begin with a, m and z are in different shards."""
 

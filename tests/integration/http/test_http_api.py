@@ -7,11 +7,8 @@ import time
 import unittest
 import urllib.parse
 
-try:
-    from harness.contract import Contract, ContractBroken
-except ImportError:
-    Contract = None
 from feed_requests import serve_feed_operations, serve_link_operations
+from harness.contract import Contract, ContractBroken
 from harness.security import PLAIN, basic
 from harness.server import Answer, Http, ServerTestCase, key_path
 from harness.waiting import wait_until
@@ -27,7 +24,6 @@ AxQMyZW44sEZwM35LXN7kLXO0OeACSbs5GnOT21vn1UUZeaCadZ+wnFJpw==
 """
 
 
-@unittest.skipIf(Contract is None, "PyYAML is not installed; ./dev setup installs it")
 class HttpApi(ServerTestCase):
     @classmethod
     def setUpClass(cls):
