@@ -96,7 +96,7 @@ TEST_F(RespConsistency, WithoutAMajorityOnlyAReadonlyConnectionReads) {
     cut_off();
     const std::string refused = call("GET a");
     EXPECT_THAT(refused, StartsWith("-ERR no majority"));
-    EXPECT_THAT(refused, HasSubstr("CLIENT CONSISTENCY eventual"));
+    EXPECT_THAT(refused, HasSubstr("CLIENT CONSISTENCY eventual) outside a transaction"));
     EXPECT_THAT(call("KEYS *"), StartsWith("-ERR no majority"));
 
     call("READONLY");

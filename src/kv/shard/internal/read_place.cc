@@ -57,7 +57,8 @@ Status unconfirmed(const Status& why, const replication::Group& group) {
     return Status(why.code(),
                   std::string(why.message()) +
                       "; a majority of the replicas must be reachable. To read possibly stale "
-                      "data, use ?consistency=eventual (Redis: CLIENT CONSISTENCY eventual)")
+                      "data, use ?consistency=eventual (Redis: CLIENT CONSISTENCY eventual) "
+                      "outside a transaction or script")
         .with_reason(Reason::kNoLeader);
 }
 
