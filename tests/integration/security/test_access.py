@@ -74,7 +74,25 @@ class Access(SecurityTestCase):
             client.pipeline([["UNWATCH"], ["MULTI"], ["SET", "b9", "v"], re.sub(r"\bK\b", key, line).split()])
             client("EXEC")
 
-        self.check([(READ, "GET K"), (WRITE, "SET K v"), (BOTH, "GETSET K v"), ("", "FLUSHDB")], in_multi)
+        queued = [(LIST, "EXISTS K"), (READ, "GET K"), (WRITE, "SET K v"), (BOTH, "GETSET K v"), ("", "FLUSHDB")]
+        self.check(queued, in_multi)
+
+    def test_a_multi_needs_the_same_permissions_on_several_shards(self) -> None:
+        self.admin(self.store, "POST", "/v1/keyspaces", {"name": "redis/1", "split_at": ["l2"]}, 201)
+        rights = [grant("list", "l", "redis/1"), grant("read write", "b", "redis/1")]
+        client = self.redis_as(self.store, self.add_user(self.store, "bob", *rights))
+        self.root.pipeline([["SELECT", 1], ["MSET", "l1", "v", "l3", "v"]])
+        client("SELECT", 1)
+
+        def execute(*lines: str) -> Any:
+            return client.pipeline([line.split() for line in ("MULTI", *lines, "EXEC")])[-1]
+
+        self.assertEqual(execute("EXISTS l1", "TTL l1"), [1, -1])
+        self.assertEqual(execute("EXISTS l1", "TYPE l3"), [1, "string"])
+        self.assertEqual(execute("SET b1 v", "EXISTS l1 l3"), ["OK", 2])
+        for refused in ("GET l3", "SET l3 w", "EXISTS x"):
+            self.assertRegex(str(execute("SET b1 w", "EXISTS l1", refused)), "^NOPERM")
+        self.assertEqual(client("GET", "b1"), b"v")
 
     def test_http(self) -> None:
         def transaction(**parts: Any) -> tuple[str, str, Any]:
