@@ -11,6 +11,7 @@
 #include "mvcc/edit.h"
 #include "mvcc/table/row_reader.h"
 #include "replication/calls.h"
+#include "replication/refusals.h"
 
 namespace kvstore::kv {
 namespace {
@@ -94,10 +95,9 @@ async::Task<Result<std::vector<BatchPart>>> plan_batch(
     co_return parts;
 }
 
-// A request id needs the log, which remembers the first outcome.
 bool may_skip_log(const CallContext& context, const mvcc::Command& command) {
-    return !context.request.is_set() && context.conditions_of == ShardId() &&
-           !context.follows_read_lock && is_read_only(command);
+    return context.conditions_of == ShardId() && !context.follows_read_lock &&
+           is_read_only(command);
 }
 
 async::Task<Result<CommandOutcome>> read_or_execute(Writes* writes,
@@ -105,6 +105,16 @@ async::Task<Result<CommandOutcome>> read_or_execute(Writes* writes,
                                                     const CallContext* context,
                                                     KeyspaceHandle keyspace,
                                                     const mvcc::Command* command) {
+    // The log remembers the first outcome of a request id. If the log takes nothing, a new read is
+    // better than an error: no attempt can have changed a key.
+    Status refusal;
+    if (context->request.is_set()) {
+        auto logged = co_await writes->execute_in_keyspace(context, keyspace, command);
+        if (!replication::is_refused_by_log(logged.status())) {
+            co_return logged;
+        }
+        refusal = logged.status();
+    }
     KVSTORE_CO_TRY_OK(transactions->proposer().admission().check_limits(*command));
     if (transactions->core().check_level().ok()) {
         auto reading = execute_read_only(&transactions->reader(), *context, keyspace, command);
@@ -113,6 +123,7 @@ async::Task<Result<CommandOutcome>> read_or_execute(Writes* writes,
             co_return *std::move(outcome);
         }
     }
+    KVSTORE_CO_TRY_OK(refusal);
     co_return co_await writes->execute_in_keyspace(context, std::move(keyspace), command);
 }
 

@@ -296,6 +296,8 @@ class ThreeNodes(FullDisksCase):
             ([("MULTI",), ("GET", "a"), ("GET", "z"), ("EXEC",)], [b"1", b"3"]),
             ([("MULTI",), ("GET", "a"), ("HGET", "hash", "f"), ("EXEC",)], [b"1", b"4"]),
             ([("MULTI",), ("GET", "z"), ("HGET", "hash", "f"), ("EXEC",)], [b"3", b"4"]),
+            ([("CLIENT", "REQUEST", "one"), ("MULTI",), ("GET", "a"), ("GET", "b"), ("EXEC",)], [b"1", b"2"]),
+            ([("CLIENT", "REQUEST", "two"), ("MULTI",), ("GET", "a"), ("GET", "z"), ("EXEC",)], [b"1", b"3"]),
             ([("HGETALL", "fading")], [b"f", b"5"]),
             ([("MULTI",), ("GET", "z"), ("HLEN", "fading"), ("EXEC",)], [b"3", 1]),
             ([("EVAL_RO", script, 2, "a", "b")], [b"1", b"2"]),
@@ -313,6 +315,9 @@ class ThreeNodes(FullDisksCase):
                 before, refused, after = client.pipeline([reading, writing, reading])
                 self.assertEqual([before, after], [[b"1", b"2"]] * 2)
                 self.assertIn("disk", str(refused))
+            (self.folder / "reads.txt").write_text("get a\nget z\n")
+            printed = self.cli(node, "txn", str(self.folder / "reads.txt"), "--keyspace", "parts")
+            self.assertEqual(printed.split(), ["SUCCESS", "GET", "a", "1", "GET", "z", "3"])
 
     def test_only_the_followers_of_a_cluster(self) -> None:
         self.add_disks("n1", "n2", "n3")
