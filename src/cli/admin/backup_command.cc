@@ -10,6 +10,7 @@
 #include "cli/admin/response.h"
 #include "cli/client/time_flag.h"
 #include "cli/terminal/input.h"
+#include "cli/terminal/output.h"
 #include "http/json.h"
 
 namespace kvstore::cli {
@@ -194,6 +195,24 @@ async::Task<Status> add_flag(Request* request, FlagSpec flag) {
     co_return Status();
 }
 
+// The server refuses a key for another cluster's unencrypted repository. For its own, released
+// versions accept one, so scripts may pass it.
+async::Task<void> warn_of_unused_key(const Request* request) {
+    const Arguments& arguments = request->session->arguments;
+    if (arguments.value("key").value_or("none") == "none" && !arguments.has("recovery-key-file")) {
+        co_return;
+    }
+    const auto status = co_await request->ask_status();
+    const std::string url = status.ok() ? shown_member(*status, "url") : "";
+    std::string from = arguments.value("from").value_or(url);
+    from.erase(from.find_last_not_of('/') + 1);
+    if (!url.empty() && from == url && !truth_of(*status, "encrypted")) {
+        write_error("warning: the key is not used, because " + url +
+                    " is not encrypted; to encrypt backups, run `kvstore backup init` with --key "
+                    "and a new directory\n");
+    }
+}
+
 // Turns the command line into the body of the request, and passes it to `action`.
 CommandTask carry_out(ClientSession* session, CommandTask (*action)(Request)) {
     const Arguments& arguments = session->arguments;
@@ -221,6 +240,9 @@ CommandTask carry_out(ClientSession* session, CommandTask (*action)(Request)) {
         if (arguments.has(flag.name)) {
             KVSTORE_CO_TRY_OK(co_await add_flag(&request, flag));
         }
+    }
+    if (std::ranges::count(row.flags, kFromFlag.name, &FlagSpec::name) != 0) {
+        co_await warn_of_unused_key(&request);
     }
     co_return co_await action(std::move(request));
 }

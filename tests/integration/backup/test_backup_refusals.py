@@ -69,6 +69,14 @@ class Refusals(BackupTestCase):
         self.assertIn("is not encrypted", self.cli(self.node("n2").start(), *listing, expect=USAGE))
         self.assertIn("is not encrypted", self.backup(f"rotate-key --key file:{key}", CONFLICT))
 
+    def test_a_key_for_the_own_repository_without_encryption_gives_a_warning(self):
+        self.save(self.one)
+
+        for words in ("list", f"list --from {self.place}", "verify", "restore saved --keyspace default --as copy"):
+            self.assertIn("the key is not used", self.backup(f"{words} --key file:/none"))
+        for words in ("list", "list --key none"):
+            self.assertNotIn("warning", self.backup(words))
+
 
 if __name__ == "__main__":
     unittest.main()
