@@ -90,6 +90,8 @@ class Access(SecurityTestCase):
         self.assertEqual(execute("EXISTS l1", "TTL l1"), [1, -1])
         self.assertEqual(execute("EXISTS l1", "TYPE l3"), [1, "string"])
         self.assertEqual(execute("SET b1 v", "EXISTS l1 l3"), ["OK", 2])
+        self.assertEqual(execute("EXISTS l3", "MGET b1 b1 b1 b1"), [1, [b"v"] * 4])
+        self.assertEqual(execute("EXISTS l3", "SETRANGE b2 1 v", "OBJECT ENCODING b1"), [1, 2, b"embstr"])
         for refused in ("GET l3", "SET l3 w", "EXISTS x"):
             self.assertRegex(str(execute("SET b1 w", "EXISTS l1", refused)), "^NOPERM")
         self.assertEqual(client("GET", "b1"), b"v")

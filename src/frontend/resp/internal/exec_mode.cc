@@ -117,14 +117,18 @@ bool prefers_program(Session& session) {
         return moves_by_program(session);
     }
     // A retry of a request must take the same way as its first attempt.
-    if (uses.needs_command || session.has_request() ||
-        !values_fit_program(hub, uses.returned_count)) {
+    if (session.has_request()) {
+        return false;
+    }
+    if (may_only_list_a_key(session)) {
+        return moves_by_program(session);
+    }
+    if (uses.needs_command || !values_fit_program(hub, uses.returned_count)) {
         return false;
     }
     // A program need not wait for earlier programs.
     return (session.pipeline().has_programs() && keys_fit_program(hub, uses.count)) ||
-           saves_moving_values(session, uses) ||
-           (may_only_list_a_key(session) && moves_by_program(session));
+           saves_moving_values(session, uses);
 }
 
 }  // namespace
