@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "access/kv_handle.h"
+#include "kv/data/read_only_command.h"
 #include "kv/programs/element_programs.h"
 
 namespace kvstore::access {
@@ -310,6 +311,21 @@ async::Task<Result<Access::Records>> Access::get_many(CallContext context,
         }
     }
     co_return records;
+}
+
+async::Task<Result<Access::Records>> Access::get_keys_of(CallContext context,
+                                                         KeyspaceHandle keyspace,
+                                                         const mvcc::Command* command,
+                                                         std::size_t values_bytes_max) {
+    if (is_guarded()) {
+        KVSTORE_CO_TRY_OK(authorizer_.authorize(context, *keyspace, *command));
+    }
+    std::vector<Bytes> keys = kv::keys_of_read_only(*command);
+    if (const auto page = std::ranges::find_if(keys, mvcc::is_page_key); page != keys.end()) {
+        co_return check_limits({.key = *page});
+    }
+    co_return co_await reads_.get_many(
+        std::move(context), std::move(keyspace), std::move(keys), values_bytes_max);
 }
 
 async::Task<Result<Access::Records>> Access::poll(KeyspaceHandle keyspace,

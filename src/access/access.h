@@ -308,6 +308,12 @@ public:
                                           std::size_t values_bytes_max,
                                           Verb verb = Verb::kRead,
                                           CacheUse use = CacheUse::kCount);
+    // As get_many() for kv::keys_of_read_only(), with the permissions that executing `command` needs.
+    // It is not monitored, and counts no use of a cache.
+    async::Task<Result<Records>> get_keys_of(kv::CallContext context,
+                                             kv::KeyspaceHandle keyspace,
+                                             const mvcc::Command* command,
+                                             std::size_t values_bytes_max);
     // A range that is open at its far end shows its granted part; another must be granted whole.
     async::Task<Result<mvcc::ScanPage>> scan(kv::CallContext context,
                                              kv::KeyspaceHandle keyspace,

@@ -369,7 +369,8 @@ void Authorizer::audit_use(const CallContext& context,
     }
     const mvcc::OperationTraits& traits = mvcc::traits_of(operation.kind);
     const bool only_reads = traits.permission == mvcc::Permission::kRead;
-    audit_use(context, keyspace, only_reads ? Verb::kRead : Verb::kWrite, operation.key);
+    const Verb read_verb = operation.only_lists ? Verb::kList : Verb::kRead;
+    audit_use(context, keyspace, only_reads ? read_verb : Verb::kWrite, operation.key);
     if (traits.target == mvcc::Target::kTwoKeys) {
         audit_use(context, keyspace, Verb::kWrite, operation.argument);
     }

@@ -68,7 +68,7 @@ private:
             of_key(kWrite, key);
         }
         if (traits.reads()) {
-            of_key(kRead, key);
+            of_key(operation.only_lists ? kList : kRead, key);
         }
         if (traits.target == mvcc::Target::kTwoKeys) {
             of_key(kWrite, operation.argument);

@@ -100,6 +100,9 @@ struct Operation {
     ExpiryCondition expiry_condition = ExpiryCondition::kAlways;
     // The result carries the record as it was before (its value too).
     bool wants_previous = false;
+    // kGet: the caller reveals no more of the record than a listing of keys would, so it needs only
+    // that permission. Never encoded, and never taken from a client.
+    bool only_lists = false;
     ByteView key{};
     ByteView argument{};
     Condition condition{};  // on `key`; for kMove and kCopy on the destination

@@ -12,7 +12,7 @@ import yaml
 
 from harness.contract import openapi
 from harness.grpc_client import load, name_of
-from harness.grpc_streams import Stream, Watcher
+from harness.grpc_streams import Stream, Watcher, request_id
 from harness.security import SecurityTestCase, bearer, grant
 from harness.server import RedisError, Server
 
@@ -92,6 +92,11 @@ class Access(SecurityTestCase):
         self.assertEqual(execute("SET b1 v", "EXISTS l1 l3"), ["OK", 2])
         self.assertEqual(execute("EXISTS l3", "MGET b1 b1 b1 b1"), [1, [b"v"] * 4])
         self.assertEqual(execute("EXISTS l3", "SETRANGE b2 1 v", "OBJECT ENCODING b1"), [1, 2, b"embstr"])
+        for line in ("GET b1", "GETSET b1 v"):
+            client("CLIENT", "REQUEST", request_id())
+            self.assertEqual(execute("EXISTS l1 l3", line), [2, b"v"])
+        self.assertEqual(execute("EXISTS l1 l3", *(f"SET b{i} {'v' * 900_000}" for i in range(3, 9)))[0], 2)
+        self.assertRegex(str(execute("EXISTS l1", "GET l3")), "^NOPERM")
         for refused in ("GET l3", "SET l3 w", "EXISTS x"):
             self.assertRegex(str(execute("SET b1 w", "EXISTS l1", refused)), "^NOPERM")
         self.assertEqual(client("GET", "b1"), b"v")

@@ -71,30 +71,6 @@ bool saves_moving_values(Session& session, const KeyUses& uses) {
            !queue.may_span_shards(keyspace) && !writes_a_key_twice(queue);
 }
 
-// A command reads whole records, so it needs `read` even for EXISTS. A program checks only `list`.
-bool may_only_list_a_key(Session& session) {
-    access::Access& access = session.hub().access();
-    const auto may = [&](security::Verb verb, ByteView key) {
-        return access.authorizer().may(session.reads(), verb, session.keyspace()->info().name, key);
-    };
-    const auto only_lists = [&may](const TransactionStep& step) {
-        const CommandSpec& spec = *step.spec;
-        if (spec.kind != CommandKind::kRead || spec.read_verb() != security::Verb::kList) {
-            return false;
-        }
-        const Arguments arguments = step.arguments.views();
-        const redis::KeyPositions keys(spec, arguments);
-        for (std::size_t i = 0; i < keys.count(); ++i) {
-            const ByteView key = arguments[keys.at(i)];
-            if (!may(security::Verb::kRead, key) && may(security::Verb::kList, key)) {
-                return true;
-            }
-        }
-        return false;
-    };
-    return access.is_guarded() && std::ranges::any_of(session.transaction().steps(), only_lists);
-}
-
 // MEMORY USAGE can do without them, while MEMORY STATS cannot run in a program.
 bool may_need_pages(const TransactionQueue& queue) {
     const auto awaits = [](const TransactionStep& step) {
@@ -117,13 +93,8 @@ bool prefers_program(Session& session) {
         return moves_by_program(session);
     }
     // A retry of a request must take the same way as its first attempt.
-    if (session.has_request()) {
-        return false;
-    }
-    if (may_only_list_a_key(session)) {
-        return moves_by_program(session);
-    }
-    if (uses.needs_command || !values_fit_program(hub, uses.returned_count)) {
+    if (uses.needs_command || session.has_request() ||
+        !values_fit_program(hub, uses.returned_count)) {
         return false;
     }
     // A program need not wait for earlier programs.

@@ -281,9 +281,11 @@ void Transaction::plan_reads(Session& session, TransactionStep& step) {
     const Arguments arguments = step.arguments.views();
     const redis::KeyPositions positions(*step.spec, arguments);
     const bool reads = step.spec->kind == CommandKind::kRead;
+    const bool only_lists = step.spec->read_verb() == security::Verb::kList;
     for (std::size_t i = 0; reads && i < positions.count(); ++i) {
-        command_.operations.push_back(
-            redis::operation_on(mvcc::OperationKind::kGet, arguments[positions.at(i)]));
+        command_.operations.push_back({.kind = mvcc::OperationKind::kGet,
+                                       .only_lists = only_lists,
+                                       .key = arguments[positions.at(i)]});
     }
     // What reads no key runs when the operation before it was done. Where there is none, one that
     // does nothing is put in its place. A client that may only write is not refused for a PING.
@@ -291,7 +293,8 @@ void Transaction::plan_reads(Session& session, TransactionStep& step) {
         (step.spec->has(kFlagReadonly) ||
          hub_.access().authorizer().may(
              session.reads(), security::Verb::kRead, keyspace_->info().name, first_key()))) {
-        command_.operations.push_back(redis::operation_on(mvcc::OperationKind::kGet, first_key()));
+        command_.operations.push_back(
+            {.kind = mvcc::OperationKind::kGet, .only_lists = true, .key = first_key()});
     }
     step.operation_count = command_.operations.size() - step.first_operation;
 }

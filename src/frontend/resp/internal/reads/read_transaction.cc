@@ -19,19 +19,17 @@ async::Task<void> read_transaction(Hub* hub, Slot* slot) {
     context.consistency = kv::Consistency::kLinearizable;
     context.loan = &loan;
     context.trace = slot->trace;
-    // The handlers of its commands count their own reads of a cache.
-    auto reading = hub->access().get_many(std::move(context),
-                                          transaction.keyspace(),
-                                          kv::keys_of_read_only(transaction.command()),
-                                          kv::read_only_bytes_max(hub->options().command_bytes_max),
-                                          security::Verb::kRead,
-                                          access::CacheUse::kIgnore);
+    auto reading =
+        hub->access().get_keys_of(std::move(context),
+                                  transaction.keyspace(),
+                                  &transaction.command(),
+                                  kv::read_only_bytes_max(hub->options().command_bytes_max));
     Result<kv::Records> records = co_await std::move(reading);
     if (slot->session == nullptr) {
         slot->finish();  // the client has disconnected or already has an error reply
         co_return;
     }
-    if (kv::is_outage(records.status())) {
+    if (kv::is_outage(records.status()) || records.status().code() == Code::kPermissionDenied) {
         slot->on_failed(records.status());
         co_return;
     }
