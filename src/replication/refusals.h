@@ -25,7 +25,8 @@ namespace kvstore::replication {
 // Whether a leader has refused a proposal because its log takes nothing. It may still serve reads.
 [[nodiscard]] inline bool is_refused_by_log(const Status& why) {
     return why.effect() == Effect::kNone &&
-           (why.code() == Code::kDiskFull || is_same_refusal(why, stuck_status(Code::kOverloaded)));
+           (why.code() == Code::kDiskFull ||
+            (why.code() == Code::kOverloaded && is_same_refusal(why, stuck_status(why.code()))));
 }
 
 }  // namespace kvstore::replication
