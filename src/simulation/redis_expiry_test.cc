@@ -126,6 +126,31 @@ TEST_P(RedisExpiry, AReadOfAHashWithAnExpiredFieldDoesNotWaitForWritesOfOtherFie
     EXPECT_EQ(writer->received(), "");
 }
 
+// A field expires every 10 ms, so each read of the hash is a program.
+TEST_P(RedisExpiry, PipelinedReadsOfAHashWithCloseDeadlinesShareTheirRoundTrips) {
+    const auto reader = connect(follower());
+    for (const auto& member : fleet().members()) {
+        delay(*member, leader(), milliseconds(5));
+    }
+    for (const std::string field_count : {"30", "500"}) {
+        ask(*connect(leader()),
+            "DEL k;HSET k f v;EVAL for\ti=1," + field_count +
+                "\tdo\tredis.call('hsetex',KEYS[1],'px',i*10,'fields',1,i,1)end 1 k;",
+            3);
+        std::string reads;
+        RedisTexts expected;
+        for (int i = 0; i < 40; ++i) {
+            reads += "HGET k f;GET a;";
+            expected.insert(expected.end(), {"v", "old"});
+        }
+        const MonotonicTime began = world().now();
+
+        EXPECT_EQ(ask(*reader, reads, expected.size()), expected);
+
+        EXPECT_LT(world().now() - began, milliseconds(80)) << field_count;
+    }
+}
+
 // A single node proposes the later writes before the read runs. A read that waited would see DEL.
 TEST_P(RedisExpiry, AReadBetweenWritesAgreesWithALaterRenewalOfItsPipeline) {
     const auto client = connect(leader());

@@ -10,6 +10,7 @@
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
 #include "mvcc/page_key.h"
+#include "mvcc/programs/field_timers.h"
 #include "redis/command_table.h"
 
 namespace kvstore::resp {
@@ -23,6 +24,8 @@ constexpr std::size_t kBufferedReplyBytesMax = 64U << 10U;
 constexpr std::size_t kCopiedHeaderBytesMax = 1U << 20U;
 // A larger string does not become a program, whose reply is copied more often.
 constexpr std::size_t kProgramValueBytesMax = 64U << 10U;
+// So many reads cost about as much as programs as one wait for a commit does.
+constexpr std::size_t kFollowingProgramsMax = 256;
 
 bool is_short_string(const redis::LoadedRecord& record) {
     return record && record->kind == mvcc::ValueKind::kString &&
@@ -147,6 +150,7 @@ void ReadRun::keep() {
 void ReadRun::clear() {
     batch_.clear();
     pending_ = {};
+    following_programs_left_ = 0;
     refusals_.clear();
     if (!requests_.empty()) {
         requests_.clear();
@@ -246,9 +250,10 @@ bool ReadRun::may_become_program(Records records) const {
 
 // A program reads a later state than the batch does. So the paged collections of its shard are read
 // by programs from then on, and other keys wait for those. Without a replica here, each such wait
-// would be a round trip, so those keys are read by programs too.
+// would be a round trip, so those keys are read by programs too. The same holds behind a hash with
+// an expiring field, whose program may need a commit.
 // Returns: kDone if the first read may be answered from `records`.
-[[gnu::noinline]] ReadRun::Stop ReadRun::check_order(const Target& target, Records records) const {
+[[gnu::noinline]] ReadRun::Stop ReadRun::check_order(const Target& target, Records records) {
     const kv::Keyspace& keyspace = *batch_.keyspace();
     Stop stop = Stop::kDone;
     for (std::size_t i = 0; i < records.size() && !keyspace.is_dropped(); ++i) {
@@ -256,9 +261,11 @@ bool ReadRun::may_become_program(Records records) const {
         if (!target.programs->contains(shard.id())) {
             continue;
         }
+        const bool is_wait_long = !shard.group().has_replica() || following_programs_left_ > 0;
         const bool prefers_program =
-            may_have_pages(records[i]) || (target.is_buffered && !shard.group().has_replica());
+            may_have_pages(records[i]) || (target.is_buffered && is_wait_long);
         if (prefers_program && may_become_program(records)) {
+            following_programs_left_ -= following_programs_left_ > 0 ? 1U : 0U;
             return Stop::kProgram;
         }
         stop = target.is_buffered ? Stop::kPaused : stop;
@@ -272,6 +279,9 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
     if (spec.has(kFlagProgram) && session_->keyspace()->is_dropped()) [[unlikely]] {
         return false;
     }
+    // The handler may end the view of the record.
+    const bool has_expiring_field =
+        records.front() && mvcc::field_deadline_of(*records.front()) != 0;
     Bytes& output = target.reply.bytes();
     const std::size_t mark = output.size();
     Call call(session_->hub().executor(), *session_, spec, request.arguments(), target.reply);
@@ -280,6 +290,7 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
     if (outcome != Outcome::kReplied) {
         KVSTORE_ASSERT(outcome == Outcome::kMustWait && spec.has(kFlagProgram));  // for its pages
         output.resize(mark);
+        following_programs_left_ = has_expiring_field ? kFollowingProgramsMax : 0;
         return false;
     }
     if (output.size() > mark && output[mark] == '-') {

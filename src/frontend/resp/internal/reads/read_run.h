@@ -80,7 +80,7 @@ private:
     [[nodiscard]] bool has_room(Target& target) const;
     [[nodiscard]] bool is_audited(const Request& request) const;
     [[nodiscard]] bool may_become_program(Records records) const;
-    [[nodiscard]] Stop check_order(const Target& target, Records records) const;
+    [[nodiscard]] Stop check_order(const Target& target, Records records);
     // These return false if the first pending read needs a program.
     template <bool IsCache>
     bool answer_each(Target& target, Records records);
@@ -93,6 +93,8 @@ private:
     access::ReadBatch batch_;
     Requests pending_;
     std::vector<Refusal> refusals_;  // the next one is last
+    // How many more reads become programs instead of waiting for earlier ones.
+    std::size_t following_programs_left_ = 0;
 
     // The copies of append(). Each points into the next.
     std::vector<Request> requests_;
