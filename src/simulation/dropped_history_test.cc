@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "feeds/read/backlog.h"
 #include "feeds/read/reader.h"
 #include "kv/shard/backup_requests.h"
 #include "kv/shard/history_requests.h"
@@ -42,12 +43,32 @@ protected:
         return world().block_on(*member.host,
                                 member.node->kv().shard_client().read(context, shard, request));
     }
+    void leave_history_on_a_silent_replica() {
+        Member& last = *followers_.at(1);
+        for (Member* replica : {&leader(), followers_.at(0), &last}) {
+            // In place of a stored feed's pin, without which a leader compacts what it has dropped.
+            EXPECT_TRUE(read(*replica, kv::KeepHistory{.revision = start_}).ok());
+        }
+        drop_history(leader());
+        drop_history(*followers_.at(0));
+        cut_off(last);
+    }
+    kv::Position start_position(Member& member) const {
+        kv::Position position = kv::Position::in(*keyspace_of(member), member.node->kv().options());
+        position.places = {{.shard = position.keyspace, .revision = start_}};
+        return position;
+    }
     // Returns: how many events a feed at `start_` delivers first.
     Result<std::size_t> read_feed(Member& member) {
-        kv::Kv& kv = member.node->kv();
-        kv::Position position = kv::Position::in(*keyspace_of(member), kv.options());
-        position.places = {{.shard = position.keyspace, .revision = start_}};
-        return world().block_on(*member.host, first_events(&kv, position));
+        return world().block_on(*member.host,
+                                first_events(&member.node->kv(), start_position(member)));
+    }
+    static async::Task<void> examine(kv::Kv* kv, feeds::FeedRecord* feed) {
+        env::Signal signal(kv->env());
+        const env::Worker stop(kv->env());
+        feeds::Backlog backlog(*kv, *feed, signal);
+        const Status looked = co_await backlog.look(&stop);
+        backlog.apply_to(*feed, looked, /*advances=*/true);
     }
     static async::Task<Result<std::size_t>> first_events(kv::Kv* kv, kv::Position position) {
         feeds::Reader reader(
@@ -98,14 +119,7 @@ TEST_F(DroppedHistory, ItIsCompactedOnceNoReachableReplicaHasIt) {
 }
 
 TEST_F(DroppedHistory, AFeedWaitsForTheLastReplicaThatMayHaveIt) {
-    Member& last = *followers_.at(1);
-    for (Member* replica : {&leader(), followers_.at(0), &last}) {
-        // In place of a stored feed's pin, without which a leader compacts what it has dropped.
-        ASSERT_TRUE(read(*replica, kv::KeepHistory{.revision = start_}).ok());
-    }
-    drop_history(leader());
-    drop_history(*followers_.at(0));
-    cut_off(last);
+    leave_history_on_a_silent_replica();
 
     EXPECT_EQ(read_feed(leader()).status().code(), Code::kUnavailable);
     EXPECT_EQ(read_feed(*followers_.at(0)).status().code(), Code::kUnavailable);
@@ -115,6 +129,24 @@ TEST_F(DroppedHistory, AFeedWaitsForTheLastReplicaThatMayHaveIt) {
     const Result<std::size_t> events = read_feed(*followers_.at(0));
     ASSERT_TRUE(events.ok()) << events.status().to_string();
     EXPECT_EQ(*events, 3U);
+}
+
+TEST_F(DroppedHistory, AFeedWaitsNoLongerThanItsHold) {
+    leave_history_on_a_silent_replica();
+    feeds::FeedRecord feed{.name = "f", .definition = {.keyspace = "default", .hold = seconds(30)}};
+    feed.move_to({.changes = start_position(leader())});
+    const auto examine_after = [&](Duration pause) {
+        world().run_for(pause);
+        world().block_on(*leader().host, examine(&leader().node->kv(), &feed));
+    };
+
+    examine_after(seconds(0));
+    examine_after(seconds(10));
+    EXPECT_FALSE(feed.is_lost()) << feed.lost.to_string();
+    EXPECT_GE(feed.lag_seconds(leader().node->kv().now_ms()), 10);
+
+    examine_after(seconds(21));
+    EXPECT_TRUE(feed.lost.message().contains("hold of 30s")) << feed.lost.to_string();
 }
 
 TEST_F(DroppedHistory, AFeedIsLostOnceEveryReplicaLacksIt) {

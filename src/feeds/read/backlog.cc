@@ -3,12 +3,29 @@
 #include <algorithm>
 
 #include "base/parse.h"
+#include "base/reason.h"
 #include "feeds/base/shared.h"
 #include "feeds/planted_bugs.h"
 
 namespace kvstore::feeds {
 
 async::Task<Status> Backlog::look(const env::Worker* stop) {
+    Status found = co_await find_oldest(stop);
+    if (found.reason() != Reason::kReplicaSilent || found.code() != Code::kUnavailable) {
+        co_return found;
+    }
+    // The feed waits for that replica, but only until its hold is used up.
+    oldest_ms_ = undated_change_ms();
+    reader_.reset();
+    co_return Status();
+}
+
+// For a change whose date cannot be read. It counts from the first look that found it.
+std::uint64_t Backlog::undated_change_ms() const {
+    return std::max<std::uint64_t>(feed_.oldest_ms != 0 ? feed_.oldest_ms : kv_.now_ms(), 1);
+}
+
+async::Task<Status> Backlog::find_oldest(const env::Worker* stop) {
     if (reader_ == nullptr && oldest_ms_ == 0) {
         KVSTORE_CO_TRY(const FeedPosition position, FeedPosition::parse(feed_.position));
         FeedDefinition plain = feed_.definition;
@@ -45,10 +62,10 @@ async::Task<Status> Backlog::look(const env::Worker* stop) {
                     : kv_.age_ms(*reader_->keyspace(),
                                  differences.front().from,
                                  Version(differences.front().version));
-            // The history does not have the time of a very large command, so it counts from now.
-            const std::uint64_t since_ms = feed_.oldest_ms != 0 ? feed_.oldest_ms : kv_.now_ms();
-            oldest_ms_ = std::max<std::uint64_t>(
-                is_known ? kv_.now_ms() - std::min(age_ms, kv_.now_ms()) : since_ms, 1);
+            // The history does not have the time of a very large command.
+            oldest_ms_ =
+                is_known ? std::max<std::uint64_t>(kv_.now_ms() - std::min(age_ms, kv_.now_ms()), 1)
+                         : undated_change_ms();
             reader_.reset();
             break;
         }

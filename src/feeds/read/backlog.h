@@ -22,7 +22,7 @@ public:
 
     // Suspends: until it has found a change, or has seen all that were acknowledged before its first
     //           call and has nothing more at hand.
-    // Errors:   those of Reader::next().
+    // Errors:   those of Reader::next(), except that history on a silent replica counts as a change.
     async::Task<Status> look(const env::Worker* stop);
 
     // The date of that change; 0: there is none so far.
@@ -34,6 +34,8 @@ public:
     bool apply_to(FeedRecord& feed, const Status& looked, bool advances);
 
 private:
+    async::Task<Status> find_oldest(const env::Worker* stop);
+    [[nodiscard]] std::uint64_t undated_change_ms() const;
     [[nodiscard]] Status find_loss(const FeedRecord& feed, const Status& looked) const;
 
     kv::Kv& kv_;

@@ -153,9 +153,11 @@ Status Reader::explain(const Status& why) const {
     }
     // A lost feed stays lost until it is reset. A link copies the keys again by itself.
     if (why.reason() == Reason::kReplicaSilent && !is_for_link()) {
-        return {Code::kUnavailable,
-                "only a replica that does not respond may still have the history after the feed's "
-                "position; bring its node back, or run `kvstore feed reset`"};
+        return Status(Code::kUnavailable,
+                      "only a replica that does not respond may still have the history after the "
+                      "feed's "
+                      "position; bring its node back, or run `kvstore feed reset`")
+            .with_reason(Reason::kReplicaSilent);
     }
     if (changes.keyspace != keyspace_->info().shard) {
         return lost(named + "was restored, or dropped and created again");
