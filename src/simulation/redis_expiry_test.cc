@@ -140,8 +140,8 @@ TEST_P(RedisExpiry, PipelinedReadsOfAHashWithCloseDeadlinesShareTheirRoundTrips)
         std::string reads;
         RedisTexts expected;
         for (int i = 0; i < 40; ++i) {
-            reads += "HGET k f;GET a;";
-            expected.insert(expected.end(), {"v", "old"});
+            reads += "HGET k f;GET a;MGET a;EXISTS a a;PING;";
+            expected.insert(expected.end(), {"v", "old", "old", ":2", "+PONG"});
         }
         const MonotonicTime began = world().now();
 
@@ -149,6 +149,15 @@ TEST_P(RedisExpiry, PipelinedReadsOfAHashWithCloseDeadlinesShareTheirRoundTrips)
 
         EXPECT_LT(world().now() - began, milliseconds(80)) << field_count;
     }
+}
+
+TEST_P(RedisExpiry, AReadBehindAHashWithACloseDeadlineResetsTheIdleTime) {
+    const auto client = connect(follower());
+    world().run_for(seconds(5));
+    ask(*client, "HSET k f v g v;HPEXPIRE k 25 FIELDS 1 g;", 2);
+
+    EXPECT_THAT(ask(*client, "HGET k f;GET a;OBJECT IDLETIME a;", 3),
+                ElementsAre("v", "old", ":0"));
 }
 
 // A single node proposes the later writes before the read runs. A read that waited would see DEL.

@@ -414,6 +414,7 @@ void Pipeline::read_by_program(Slot& slot) {
     slot.keyspace = session_.keyspace();
     expect(slot, read_bytes_);
     hold(slot, slot.arguments.byte_count());
+    note_access(*slot.spec, slot.arguments.views());
     async::spawn(slot.program().read(session_.read_queue().place_program(slot)));
 }
 

@@ -64,7 +64,14 @@ public:
     [[nodiscard]] bool contains(ShardId shard) const {
         return std::ranges::find(shards_, shard, &Shard::id) != shards_.end();
     }
-    void clear() { shards_.clear(); }
+    void clear() {
+        shards_.clear();
+        followers_left_ = 0;
+    }
+
+    // After a slow program, a limited number of reads become programs instead of waiting for it.
+    void invite_followers() { followers_left_ = kFollowersMax; }
+    [[nodiscard]] bool takes_followers() const { return followers_left_ > 0; }
 
     // Adds a program that spans several shards. Call add() for each of them.
     [[nodiscard]] ProgramPlace append_spanning(async::Scheduler& scheduler) {
@@ -75,6 +82,7 @@ public:
     void add(ShardId shard) { static_cast<void>(entry_of(shard)); }
     // Adds a program that reads only this shard.
     [[nodiscard]] ProgramPlace append(ShardId shard, async::Scheduler& scheduler) {
+        followers_left_ -= takes_followers() ? 1U : 0U;
         std::weak_ptr<ProgramPlace::Signal>& last = entry_of(shard).last;
         const std::shared_ptr<ProgramStage> stage = stage_.lock();
         const bool joins = stage != nullptr && !stage->spans_shards;
@@ -86,6 +94,9 @@ public:
     }
 
 private:
+    // So many programs cost about as much as one wait for a commit.
+    static constexpr std::uint32_t kFollowersMax = 256;
+
     struct Shard {
         ShardId id;
         std::weak_ptr<ProgramPlace::Signal> last{};  // expires when that program has its reply
@@ -107,6 +118,7 @@ private:
 
     std::vector<Shard> shards_;
     std::weak_ptr<ProgramStage> stage_;  // the last
+    std::uint32_t followers_left_ = 0;
 };
 
 }  // namespace kvstore::resp

@@ -24,6 +24,10 @@ constexpr std::size_t kPrefetchedBytes = 1U << 20U;
 // After a run has had to wait twice, this many start one at a time.
 constexpr std::size_t kSerialRunCount = 64;
 
+bool needs_program(ReadRun::Stop stop) {
+    return stop == ReadRun::Stop::kProgram || stop == ReadRun::Stop::kSlowProgram;
+}
+
 }  // namespace
 
 ReadQueue::ReadQueue(Hub& hub, Session& session) : hub_(hub), session_(session) {}
@@ -90,8 +94,8 @@ void ReadQueue::add(Requests requests) {
     }
     push(hub_.take_read_run());
     keep_last();
-    if (stop == ReadRun::Stop::kProgram) {
-        start_program();
+    if (needs_program(stop)) {
+        start_program(stop == ReadRun::Stop::kSlowProgram);
     }
     serve();
 }
@@ -244,8 +248,8 @@ bool ReadQueue::serve_first() {
     }
     if (stop == ReadRun::Stop::kDone) {
         pipeline.on_slot_done(pop());
-    } else if (stop == ReadRun::Stop::kProgram) {
-        start_program();
+    } else if (needs_program(stop)) {
+        start_program(stop == ReadRun::Stop::kSlowProgram);
     } else {
         run.keep();
         pipeline.hold(slot, run.byte_count() + slot.reply.size());
@@ -255,7 +259,10 @@ bool ReadQueue::serve_first() {
 }
 
 // The first run's slot becomes up to three: its buffered replies, the program, and its other reads.
-void ReadQueue::start_program() {
+void ReadQueue::start_program(bool is_slow) {
+    if (is_slow) {
+        programs_.invite_followers();
+    }
     Pipeline& pipeline = session_.pipeline();
     Entry& first = entries_.front();
     if (Slot& answered = *first.slot; !answered.reply.empty()) {

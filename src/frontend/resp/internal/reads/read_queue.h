@@ -81,7 +81,7 @@ private:
     void keep_last();
     void refresh_first(bool is_first_slot);
     bool serve_first();
-    void start_program();
+    void start_program(bool is_slow);
     Slot& pop();
 
     Hub& hub_;

@@ -9,6 +9,7 @@
 #include "frontend/resp/internal/hub.h"
 #include "frontend/resp/internal/runs.h"
 #include "frontend/resp/internal/session.h"
+#include "frontend/resp/program_route.h"
 #include "mvcc/page_key.h"
 #include "mvcc/programs/field_timers.h"
 #include "redis/command_table.h"
@@ -22,10 +23,8 @@ constexpr std::size_t kShortValueBytesMax = 1024;
 constexpr std::size_t kBufferedReplyBytesMax = 64U << 10U;
 // A read of several collections with larger headers runs as a program.
 constexpr std::size_t kCopiedHeaderBytesMax = 1U << 20U;
-// A larger string does not become a program, whose reply is copied more often.
+// A read that returns more does not become a program, whose reply is copied more often.
 constexpr std::size_t kProgramValueBytesMax = 64U << 10U;
-// So many reads cost about as much as programs as one wait for a commit does.
-constexpr std::size_t kFollowingProgramsMax = 256;
 
 bool is_short_string(const redis::LoadedRecord& record) {
     return record && record->kind == mvcc::ValueKind::kString &&
@@ -150,7 +149,6 @@ void ReadRun::keep() {
 void ReadRun::clear() {
     batch_.clear();
     pending_ = {};
-    following_programs_left_ = 0;
     refusals_.clear();
     if (!requests_.empty()) {
         requests_.clear();
@@ -240,20 +238,34 @@ bool ReadRun::has_room(Target& target) const {
            (!target.is_buffered || target.reply.bytes().size() < kBufferedReplyBytesMax);
 }
 
-// A command on one string can run as a program too, unless the batch has already audited it.
+// A command on strings of one shard can run as a program too, unless the batch has audited it.
 bool ReadRun::may_become_program(Records records) const {
-    const redis::LoadedRecord& first = records.front();
-    return pending_.front().spec->has(kFlagProgram) ||
-           (records.size() == 1 && (!first || first->value.size() <= kProgramValueBytesMax) &&
-            !is_audited(pending_.front()));
+    const Request& request = pending_.front();
+    if (request.spec->has(kFlagProgram)) {
+        return true;
+    }
+    const kv::KeyspaceShard& shard = *batch_.keyspace()->shard_of(batch_.key(0));
+    std::size_t bytes = 0;
+    for (std::size_t i = 0; i < records.size(); ++i) {
+        if (!shard.is_in_range(batch_.key(i))) {
+            return false;
+        }
+        bytes += records[i] ? records[i]->value.size() : 0;
+    }
+    Hub& hub = session_->hub();
+    const std::size_t value_count = returned_value_count(*request.spec, request.arguments());
+    // The values may have grown by the time that the program runs.
+    const bool fits = records.size() == 1 || (values_fit_program(hub, value_count) &&
+                                              keys_fit_program(hub, records.size()));
+    return fits && (value_count == 0 || bytes <= kProgramValueBytesMax) &&
+           !reads_local_state(*request.spec) && !is_audited(request);
 }
 
 // A program reads a later state than the batch does. So the paged collections of its shard are read
 // by programs from then on, and other keys wait for those. Without a replica here, each such wait
-// would be a round trip, so those keys are read by programs too. The same holds behind a hash with
-// an expiring field, whose program may need a commit.
+// would be a round trip, so those keys are read by programs too. The same holds behind a slow program.
 // Returns: kDone if the first read may be answered from `records`.
-[[gnu::noinline]] ReadRun::Stop ReadRun::check_order(const Target& target, Records records) {
+[[gnu::noinline]] ReadRun::Stop ReadRun::check_order(const Target& target, Records records) const {
     const kv::Keyspace& keyspace = *batch_.keyspace();
     Stop stop = Stop::kDone;
     for (std::size_t i = 0; i < records.size() && !keyspace.is_dropped(); ++i) {
@@ -261,11 +273,11 @@ bool ReadRun::may_become_program(Records records) const {
         if (!target.programs->contains(shard.id())) {
             continue;
         }
-        const bool is_wait_long = !shard.group().has_replica() || following_programs_left_ > 0;
+        const bool is_wait_long =
+            !shard.group().has_replica() || target.programs->takes_followers();
         const bool prefers_program =
             may_have_pages(records[i]) || (target.is_buffered && is_wait_long);
         if (prefers_program && may_become_program(records)) {
-            following_programs_left_ -= following_programs_left_ > 0 ? 1U : 0U;
             return Stop::kProgram;
         }
         stop = target.is_buffered ? Stop::kPaused : stop;
@@ -279,9 +291,6 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
     if (spec.has(kFlagProgram) && session_->keyspace()->is_dropped()) [[unlikely]] {
         return false;
     }
-    // The handler may end the view of the record.
-    const bool has_expiring_field =
-        records.front() && mvcc::field_deadline_of(*records.front()) != 0;
     Bytes& output = target.reply.bytes();
     const std::size_t mark = output.size();
     Call call(session_->hub().executor(), *session_, spec, request.arguments(), target.reply);
@@ -290,7 +299,6 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
     if (outcome != Outcome::kReplied) {
         KVSTORE_ASSERT(outcome == Outcome::kMustWait && spec.has(kFlagProgram));  // for its pages
         output.resize(mark);
-        following_programs_left_ = has_expiring_field ? kFollowingProgramsMax : 0;
         return false;
     }
     if (output.size() > mark && output[mark] == '-') {
@@ -301,7 +309,7 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
 
 // `IsCache` is no argument, so that other keyspaces do not test it for each key.
 template <bool IsCache>
-[[gnu::always_inline]] inline bool ReadRun::answer_each(Target& target, Records records) {
+[[gnu::always_inline]] inline ReadRun::Stop ReadRun::answer_each(Target& target, Records records) {
     static const CommandSpec* const kGet = session_->hub().commands().find("get");
     KVSTORE_ASSERT(records.size() <= kv::kRunKeysMax);
     Session& session = *session_;
@@ -319,7 +327,7 @@ template <bool IsCache>
     const CommandSpec* const get = session.client().is_no_touch ? nullptr : kGet;
     const Request* next = pending_.data();
     std::size_t hits = 0;
-    bool is_answered = true;
+    Stop stop = Stop::kDone;
     for (const redis::LoadedRecord& record : records) {
         const Request& request = *next++;
         // The commonest read of all is answered without the call of its handler.
@@ -335,17 +343,22 @@ template <bool IsCache>
         flush(std::exchange(end, replies.data()));
         // Looking up its pages ends the views of the later records.
         const bool reads_pages = request.spec->has(kFlagProgram) && may_have_pages(record);
-        is_answered = call_handler(target, request, {&record, 1});
-        if (!is_answered || reads_pages || !has_room(target)) {
+        const bool may_meet_deadline = !reads_pages || mvcc::field_deadline_of(*record) != 0;
+        if (!call_handler(target, request, {&record, 1})) {
+            stop = may_meet_deadline ? Stop::kSlowProgram : Stop::kProgram;
+            --next;
+            break;
+        }
+        if (reads_pages || !has_room(target)) {
             break;
         }
     }
     flush(end);
     hub.statistics().hits += hits;
-    const auto done = static_cast<std::size_t>(next - pending_.data()) - (is_answered ? 0U : 1U);
+    const auto done = static_cast<std::size_t>(next - pending_.data());
     batch_.advance(done);
     pending_ = pending_.subspan(done);
-    return is_answered;
+    return stop;
 }
 
 [[gnu::noinline]] bool ReadRun::answer_together(Target& target, Records records) {
@@ -405,16 +418,16 @@ ReadRun::Stop ReadRun::answer(Target target) {
                 return stop;
             }
         }
-        bool is_answered = false;
+        Stop stop = Stop::kDone;
         if (key_count > 1) {
-            is_answered = answer_together(target, records);
+            stop = answer_together(target, records) ? Stop::kDone : Stop::kProgram;
         } else if (session_->keyspace()->has_cache_policy()) [[unlikely]] {
-            is_answered = answer_each<true>(target, records);
+            stop = answer_each<true>(target, records);
         } else {
-            is_answered = answer_each<false>(target, records);
+            stop = answer_each<false>(target, records);
         }
-        if (!is_answered) {
-            return Stop::kProgram;
+        if (stop != Stop::kDone) {
+            return stop;
         }
     }
     return Stop::kDone;

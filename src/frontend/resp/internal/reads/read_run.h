@@ -33,9 +33,10 @@ public:
     // Why answer() has returned.
     enum class Stop : std::uint8_t {
         kDone,
-        kWaiting,  // the waiter will be called
-        kPaused,   // until earlier replies have been sent
-        kProgram,  // the first pending read must run as a program; then call skip_first()
+        kWaiting,      // the waiter will be called
+        kPaused,       // until earlier replies have been sent
+        kProgram,      // the first pending read must run as a program; then call skip_first()
+        kSlowProgram,  // the same, and it may need a commit to tell which fields have expired
     };
     struct Target {  // NOLINT(*-member-init): `reply` has no default, so every caller sets it
         ReplyWriter reply;
@@ -80,10 +81,11 @@ private:
     [[nodiscard]] bool has_room(Target& target) const;
     [[nodiscard]] bool is_audited(const Request& request) const;
     [[nodiscard]] bool may_become_program(Records records) const;
-    [[nodiscard]] Stop check_order(const Target& target, Records records);
-    // These return false if the first pending read needs a program.
+    [[nodiscard]] Stop check_order(const Target& target, Records records) const;
+    // Returns: kDone, unless the first pending read needs a program.
     template <bool IsCache>
-    bool answer_each(Target& target, Records records);
+    Stop answer_each(Target& target, Records records);
+    // These return false if the first pending read needs a program.
     bool answer_together(Target& target, Records records);
     bool call_handler(Target& target, const Request& request, Records records);
 
@@ -93,8 +95,6 @@ private:
     access::ReadBatch batch_;
     Requests pending_;
     std::vector<Refusal> refusals_;  // the next one is last
-    // How many more reads become programs instead of waiting for earlier ones.
-    std::size_t following_programs_left_ = 0;
 
     // The copies of append(). Each points into the next.
     std::vector<Request> requests_;
