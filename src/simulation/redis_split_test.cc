@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -146,6 +147,47 @@ protected:
 
 TEST_F(RedisSplit, APipelineKeepsItsOrder) {
     EXPECT_TRUE(increments_keep_their_order());
+}
+
+// A field of "h" expires every 20 ms, so its reads and those behind them run as programs.
+TEST_F(RedisSplit, PipelinedReadsNeverGoBackInTime) {
+    for (int round = 0; round < 12; ++round) {
+        Member& driver = leader_of_first_shard();
+        Member& other = fleet().at(driver.number.value() % fleet().size());
+        const auto writer = connect(driver);
+        ask(*writer,
+            "SELECT 1;INCR z;HSET h f 0;EVAL "
+            "for\ti=1,200\tdo\tredis.call('hsetex',KEYS[1],'px',i*20,'fields',1,i,1)end 1 h;",
+            4);
+        delay(other, driver, milliseconds(1 + (round % 4)));
+        const std::string reads =
+            redis_times(20, round % 2 == 0 ? "HGET h f;GET z;GET z;" : "HGET h f;MGET a z;");
+        std::vector<std::unique_ptr<RawClient>> readers(40);
+        std::ranges::generate(readers, [&] { return connect(other); });
+        for (const auto& reader : readers) {
+            ask(*reader, "SELECT 1;", 1);
+        }
+        driver.host->spawn(split_in_the_middle(&driver));
+        until([&] { return keyspace_of(other)->shards().front()->is_closing(); });
+        for (std::size_t step = 0; step < 2000; ++step) {
+            writer->send(redis_arrays("INCR z;"));
+            if (step % 5 == 0 && step / 5 < readers.size()) {
+                readers[step / 5]->send(redis_arrays(reads));
+            }
+            world().run_for(std::chrono::microseconds(500));
+        }
+
+        for (const auto& reader : readers) {
+            RedisTexts counters = wait_for_replies(*reader, 60);
+            std::erase(counters, "0");
+            ASSERT_THAT(counters, Each(Not(StartsWith("-")))) << round;
+            const auto number = [](const std::string& text) {
+                return std::stoi(text);
+            };
+            EXPECT_TRUE(std::ranges::is_sorted(counters, {}, number)) << round;
+        }
+        merge_again();
+    }
 }
 
 TEST_F(RedisSplit, APopInDoubtIsAppliedOnceAndGetsItsReply) {

@@ -184,9 +184,28 @@ async::Task<void> SlotProgram::run_across() {
 
 async::Task<void> SlotProgram::read(ProgramPlace place) {
     stage_ = std::move(place.stage);
+    const std::uint64_t layout = slot_.keyspace->layout();
     if (stage_ != nullptr && stage_->start != nullptr) {
         co_await *stage_->start;
     }
+    if (slot_.keyspace->layout() != layout) {
+        if (place.previous != nullptr) {
+            co_await *place.previous;
+        }
+        hold_back_next_read(place);
+    }
+    co_await start_read(std::move(place));
+}
+
+// Requires: the previous read has published its position.
+void SlotProgram::hold_back_next_read(ProgramPlace& place) {
+    if (place.own != nullptr) {
+        moved_position_ = std::move(place.own);
+    }
+    place = {};
+}
+
+async::Task<void> SlotProgram::start_read(ProgramPlace place) {
     Status begun = slot_.session != nullptr
                        ? slot_.keyspace->check_not_dropped()
                        : Status(Code::kUnavailable, "the connection has closed");
@@ -226,6 +245,11 @@ async::Task<void> SlotProgram::read_in_order(kv::ShardHandle shard,
     if (place.previous != nullptr) {
         before = co_await *place.previous;
     }
+    if (before.has_moved) {
+        hold_back_next_read(place);
+        co_await start_read({});
+        co_return;
+    }
     const bool is_behind = context.session->seen(shard->id()) < before.revision;
     if (reply.ok() && reply->has_value() && is_behind && !before.lane) {
         context.note_seen(shard->id(), before.revision);
@@ -241,6 +265,10 @@ async::Task<void> SlotProgram::read_in_order(kv::ShardHandle shard,
         place.publish({.revision = revision});
         on_reply(**reply, **reply);
     } else {
+        // Programs for such a shard are routed again, and may overtake each other.
+        if (shard->is_closing() || shard->resharding().is_closed()) {
+            hold_back_next_read(place);
+        }
         position_ = place.own;
         lane = before.lane;
         place.publish({.revision = revision, .lane = submit(shard)});
@@ -277,6 +305,9 @@ void SlotProgram::end() {
     }
     session.reset();
     position_.reset();
+    if (moved_position_ != nullptr) {
+        std::exchange(moved_position_, nullptr)->set({.has_moved = true});
+    }
     stage_.reset();
     caller_.caller.reset();
 }

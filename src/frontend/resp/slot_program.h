@@ -58,6 +58,8 @@ private:
     [[nodiscard]] Tracker* tracker() const;
     [[nodiscard]] std::vector<Bytes> named_keys() const override;
     async::Task<void> run_across();
+    void hold_back_next_read(ProgramPlace& place);
+    async::Task<void> start_read(ProgramPlace place);
     async::Task<void> read_in_order(kv::ShardHandle shard,
                                     std::vector<Bytes> keys,
                                     ProgramPlace place);
@@ -81,6 +83,8 @@ private:
     std::uint64_t change_count_ = 0;  // of the tracking table, when it began
     // Of a read that has gone to the leader, so that later reads find its lane until it ends.
     std::shared_ptr<ProgramPlace::Signal> position_;
+    // Of a read during a split or merge. It is published when the read ends.
+    std::shared_ptr<ProgramPlace::Signal> moved_position_;
     std::shared_ptr<ProgramStage> stage_;  // of a read
 };
 

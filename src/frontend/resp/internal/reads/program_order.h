@@ -2,7 +2,7 @@
 //
 // Such reads run concurrently, perhaps on different replicas. Each compares its revision with that
 // of the one before it on its shard, and reads again if it is behind. A read of several shards has
-// no such revision, so it runs alone.
+// no such revision, so it runs alone. So do reads during a split or merge, which changes their shard.
 #pragma once
 
 #include <algorithm>
@@ -22,6 +22,8 @@ struct ProgramPosition {
     Revision revision{};
     // Set if it was sent to the leader instead. The next read then follows it in this lane.
     std::optional<std::uint8_t> lane{};
+    // Its shard may have changed. It has its reply, and the next read must start again.
+    bool has_moved = false;
 };
 
 // Reads that may run concurrently. Each of them holds it until it has its reply.
@@ -64,6 +66,9 @@ public:
     [[nodiscard]] bool contains(ShardId shard) const {
         return std::ranges::find(shards_, shard, &Shard::id) != shards_.end();
     }
+    // The Keyspace::layout() in which the last program was added. In another, contains() is wrong.
+    [[nodiscard]] std::uint64_t layout() const { return layout_; }
+    void set_layout(std::uint64_t layout) { layout_ = layout; }
     void clear() {
         shards_.clear();
         followers_left_ = 0;
@@ -118,6 +123,7 @@ private:
 
     std::vector<Shard> shards_;
     std::weak_ptr<ProgramStage> stage_;  // the last
+    std::uint64_t layout_ = 0;
     std::uint32_t followers_left_ = 0;
 };
 

@@ -222,7 +222,8 @@ bool ReadQueue::serve_first() {
         return false;
     }
     // Behind its own programs it goes on, so that further ones wait concurrently.
-    if (!is_first && (programs_.empty() || !pipeline.has_room(hub_.options()))) {
+    if (!is_first && (programs_.empty() || programs_.layout() != session_.keyspace()->layout() ||
+                      !pipeline.has_room(hub_.options()))) {
         return false;
     }
     refresh_first(is_first);
@@ -289,6 +290,7 @@ ProgramPlace ReadQueue::place_program(const Slot& slot) {
     if (keyspace.is_dropped() || keys.empty()) {
         return {};
     }
+    programs_.set_layout(keyspace.layout());
     const kv::KeyspaceShard& shard = *keyspace.shard_of(keys.front());
     if (std::ranges::all_of(keys, [&shard](ByteView key) { return shard.is_in_range(key); })) {
         return programs_.append(shard.id(), hub_.env().scheduler);
