@@ -155,8 +155,7 @@ Status Reader::explain(const Status& why) const {
     if (why.reason() == Reason::kReplicaSilent && !is_for_link()) {
         return Status(Code::kUnavailable,
                       "only a replica that does not respond may still have the history after the "
-                      "feed's "
-                      "position; bring its node back, or run `kvstore feed reset`")
+                      "feed's position; bring its node back, or run `kvstore feed reset`")
             .with_reason(Reason::kReplicaSilent);
     }
     if (changes.keyspace != keyspace_->info().shard) {

@@ -266,7 +266,7 @@ async::Task<void> SlotProgram::read_in_order(kv::ShardHandle shard,
         on_reply(**reply, **reply);
     } else {
         // Programs for such a shard are routed again, and may overtake each other.
-        if (shard->is_closing() || shard->resharding().is_closed()) {
+        if (shard->is_closing_or_closed()) {
             hold_back_next_read(place);
         }
         position_ = place.own;

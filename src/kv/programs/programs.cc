@@ -118,7 +118,7 @@ async::Task<Result<std::optional<Bytes>>> read_on_replica(ShardClient* reader,
                                                           CallContext context,
                                                           ShardHandle shard,
                                                           RunReadOnlyProgram request) {
-    if (shard->is_closing() || shard->resharding().is_closed()) {
+    if (shard->is_closing_or_closed()) {
         co_return std::optional<Bytes>();  // as a program, it follows the split
     }
     KVSTORE_CO_TRY_OK(shard->check_not_gone());
@@ -183,7 +183,7 @@ Status Programs::submit(const KeyspaceHandle& keyspace,
     if (core_.is_refusing() || !core_.gate().try_enter()) {
         return core_.enter().status();
     }
-    call->is_movable = !call->is_run && (shard->is_closing() || shard->resharding().is_closed());
+    call->is_movable = !call->is_run && shard->is_closing_or_closed();
     Lanes& lanes = lanes_of(shard);
     if (!call->lane) {
         call->lane = choose_lane(lanes);

@@ -164,6 +164,9 @@ public:
     [[nodiscard]] const cluster::Resharding& resharding() const { return resharding_; }
     // Whether a command for it must be ready to be routed again.
     [[nodiscard]] bool is_closing() const { return resharding_.is_closing(); }
+    [[nodiscard]] bool is_closing_or_closed() const {
+        return is_closing() || resharding_.is_closed();
+    }
     // Shards from this id on were made after this core's map. 0: the keyspace never splits.
     [[nodiscard]] ShardId first_unknown_id() const { return first_unknown_id_; }
 
