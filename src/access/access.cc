@@ -283,9 +283,7 @@ async::Task<Result<Access::Records>> Access::get_many(CallContext context,
                                                       Verb verb,
                                                       CacheUse use) {
     KVSTORE_CO_TRY_OK(authorizer_.authorize(context, *keyspace, verb, keys));
-    if (const auto page = std::ranges::find_if(keys, mvcc::is_page_key); page != keys.end()) {
-        co_return check_limits({.key = *page});
-    }
+    KVSTORE_CO_TRY_OK(check_not_reserved(keys));
     std::optional<TimedCall> call;
     if (context.is_monitored && !keys.empty()) {
         activity_.count_requests(keys.size(), [&](std::size_t at) {
@@ -321,9 +319,7 @@ async::Task<Result<Access::Records>> Access::get_keys_of(CallContext context,
         KVSTORE_CO_TRY_OK(authorizer_.authorize(context, *keyspace, *command));
     }
     std::vector<Bytes> keys = kv::keys_of_read_only(*command);
-    if (const auto page = std::ranges::find_if(keys, mvcc::is_page_key); page != keys.end()) {
-        co_return check_limits({.key = *page});
-    }
+    KVSTORE_CO_TRY_OK(check_not_reserved(keys));
     co_return co_await reads_.get_many(
         std::move(context), std::move(keyspace), std::move(keys), values_bytes_max);
 }

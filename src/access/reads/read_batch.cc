@@ -27,9 +27,7 @@ Status ReadBatch::add_together(std::span<const ByteView> keys, Verb verb) {
     if (access_->is_guarded()) {
         KVSTORE_TRY_OK(access_->authorizer().authorize(*context_, *keyspace(), verb, keys));
     }
-    if (const auto page = std::ranges::find_if(keys, mvcc::is_page_key); page != keys.end()) {
-        return access_->check_limits({.key = *page});
-    }
+    KVSTORE_TRY_OK(access_->check_not_reserved(keys));
     kv::ReadBatch::add_together(keys, values_for(verb));
     return {};
 }
