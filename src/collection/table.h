@@ -57,6 +57,9 @@ public:
     [[nodiscard]] bool has_deadlines() const { return next_deadline_ms_ != 0; }
     // Reads no page if nothing is due, and otherwise one of each height.
     void hide_due(std::uint64_t now_ms);
+    [[nodiscard]] bool is_hidden(ByteView name) {
+        return hidden_count() > 0 && is_due(stored_deadline(name));
+    }
     // Of hide_due(); 0 before.
     [[nodiscard]] std::uint64_t now_ms() const { return now_ms_; }
     // It keeps views valid. So it may take one as its argument, and visitors may call it.
@@ -80,9 +83,6 @@ private:
 
     [[nodiscard]] bool is_due(std::uint64_t deadline_ms) const {
         return deadline_ms != 0 && deadline_ms <= now_ms_;
-    }
-    [[nodiscard]] bool is_hidden(ByteView name) {
-        return hidden_count() > 0 && is_due(stored_deadline(name));
     }
     [[nodiscard]] std::uint64_t decode_deadline(ByteView bytes);
     [[nodiscard]] std::uint64_t stored_deadline(ByteView name);

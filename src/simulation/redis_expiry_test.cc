@@ -41,6 +41,10 @@ constexpr std::array kRenewals{
     Renewal{.write = kExpiringField, .renew = kPersistField, .read = "HGET k f;"},
     Renewal{.write = kExpiringField,
             .renew = kPersistField,
+            .read = "HMGET k other f;",
+            .reply_count = 2},
+    Renewal{.write = kExpiringField,
+            .renew = kPersistField,
             .read = "EVAL_RO return(redis.call('hget',KEYS[1],'f')) 1 k;"},
 };
 
@@ -126,7 +130,46 @@ TEST_P(RedisExpiry, AReadOfAHashWithAnExpiredFieldDoesNotWaitForWritesOfOtherFie
     EXPECT_EQ(writer->received(), "");
 }
 
-// A field expires every 10 ms, so each read of the hash is a program.
+TEST_P(RedisExpiry, AReadOfNamedFieldsDoesNotWaitForTheRenewalOfAnotherField) {
+    const auto writer = connect(leader());
+    for (const auto& member : fleet().members()) {
+        const auto reader = connect(*member);
+        send_before_deadline(*writer, kExpiringField, kPersistField);
+
+        EXPECT_THAT(ask(*reader,
+                        "HGET k other;HMGET k none other;HEXISTS k none;HSTRLEN k other;"
+                        "HTTL k FIELDS 1 other;",
+                        6),
+                    ElementsAre("v", "$-1", "v", ":0", ":1", ":-1"));
+        EXPECT_EQ(writer->received(), "");
+        EXPECT_THAT(wait_for_replies(*writer, 1), ElementsAre(":1"));
+    }
+}
+
+TEST_P(RedisExpiry, ADumpHasAFieldUntilItsDeadline) {
+    const auto client = connect(follower());
+    ask(*client, kExpiringField, 2);
+    const RedisTexts whole = ask(*client, "DUMP k;", 1);
+    world().run_for(milliseconds(175));
+
+    EXPECT_EQ(ask(*client, "DUMP k;", 1), whole);
+    EXPECT_THAT(ask(*client, "HGET k f;", 1), ElementsAre("v"));
+}
+
+TEST_P(RedisExpiry, ADumpWaitsForTheRenewalOfAField) {
+    const auto writer = connect(leader());
+    for (const auto& member : fleet().members()) {
+        const auto reader = connect(*member);
+        send_before_deadline(*writer, kExpiringField, kPersistField);
+
+        const RedisTexts during = ask(*reader, "DUMP k;", 1);
+
+        EXPECT_THAT(wait_for_replies(*writer, 1), ElementsAre(":1"));
+        EXPECT_EQ(during, ask(*reader, "DUMP k;", 1));
+    }
+}
+
+// A field expires every 10 ms, so each read of the whole hash is a program.
 TEST_P(RedisExpiry, PipelinedReadsOfAHashWithCloseDeadlinesShareTheirRoundTrips) {
     const auto reader = connect(follower());
     for (const auto& member : fleet().members()) {
@@ -140,8 +183,8 @@ TEST_P(RedisExpiry, PipelinedReadsOfAHashWithCloseDeadlinesShareTheirRoundTrips)
         std::string reads;
         RedisTexts expected;
         for (int i = 0; i < 40; ++i) {
-            reads += "HGET k f;GET a;MGET a;EXISTS a a;PING;";
-            expected.insert(expected.end(), {"v", "old", "old", ":2", "+PONG"});
+            reads += "HSCAN k 0 MATCH f COUNT 999;GET a;MGET a;EXISTS a a;PING;";
+            expected.insert(expected.end(), {"0", "f", "v", "old", "old", ":2", "+PONG"});
         }
         const MonotonicTime began = world().now();
 
@@ -156,8 +199,8 @@ TEST_P(RedisExpiry, AReadBehindAHashWithACloseDeadlineResetsTheIdleTime) {
     world().run_for(seconds(5));
     ask(*client, "HSET k f v g v;HPEXPIRE k 25 FIELDS 1 g;", 2);
 
-    EXPECT_THAT(ask(*client, "HGET k f;GET a;OBJECT IDLETIME a;", 3),
-                ElementsAre("v", "old", ":0"));
+    EXPECT_THAT(ask(*client, "HSCAN k 0 MATCH none;GET a;OBJECT IDLETIME a;", 3),
+                ElementsAre("0", "old", ":0"));
 }
 
 // A single node proposes the later writes before the read runs. A read that waited would see DEL.
@@ -264,6 +307,24 @@ protected:
     Member* leader_ = nullptr;  // of "k"
     Member* other_ = nullptr;   // leads neither "k" nor "mark"
 };
+
+TEST_F(RedisExpiryAcrossShards, ReadsOfAFieldAndOfSeveralShardsShareTheirRoundTrips) {
+    const auto reader = open(*other_);
+    ask(*reader,
+        "MSET a 1 z 2;HSET k f v;EVAL "
+        "for\ti=1,500\tdo\tredis.call('hsetex',KEYS[1],'px',i*10,'fields',1,i,1)end 1 k;",
+        3);
+    delay(*other_, *leader_, milliseconds(5));
+    RedisTexts expected;
+    for (int i = 0; i < 40; ++i) {
+        expected.insert(expected.end(), {"v", "1", "2"});
+    }
+    const MonotonicTime began = world().now();
+
+    EXPECT_EQ(ask(*reader, redis_times(40, "HGET k f;MGET a z;"), expected.size()), expected);
+
+    EXPECT_LT(world().now() - began, milliseconds(50));
+}
 
 TEST_F(RedisExpiryAcrossShards, AScriptDoesNotMissAFieldThatIsRenewedInTime) {
     skew_other_node(15);

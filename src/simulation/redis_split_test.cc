@@ -161,7 +161,9 @@ TEST_F(RedisSplit, PipelinedReadsNeverGoBackInTime) {
             4);
         delay(other, driver, milliseconds(1 + (round % 4)));
         const std::string reads =
-            redis_times(20, round % 2 == 0 ? "HGET h f;GET z;GET z;" : "HGET h f;MGET a z;");
+            redis_times(20,
+                        round % 2 == 0 ? "HSCAN h 0 MATCH none COUNT 999;GET z;GET z;"
+                                       : "HSCAN h 0 MATCH none COUNT 999;MGET a z;");
         std::vector<std::unique_ptr<RawClient>> readers(40);
         std::ranges::generate(readers, [&] { return connect(other); });
         for (const auto& reader : readers) {

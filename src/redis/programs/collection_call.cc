@@ -24,24 +24,35 @@ constexpr std::size_t kReplyStepBytes = 256U << 10U;
 constexpr std::size_t kOpenKeysBytesMax = 256U << 20U;
 
 // A follower, another core or a queued read may have a header from before a field was renewed.
-// Returns: false if only a program can tell which fields have expired.
-bool try_hide_expired_fields(KeyCall& call, ByteView key, collection::Table& table) {
+// Returns: false if only a program can tell which of `fields` have expired.
+bool try_hide_expired_fields(KeyCall& call,
+                             ByteView key,
+                             collection::Table& table,
+                             Arguments fields) {
     if (call.program() != nullptr) {
         table.hide_due(call.now_ms());
         return true;
     }
     const kv::KeyspaceShard& shard = *call.keyspace()->shard_of(key);
     const std::uint64_t now_ms = access::Access::date_ms(*call.keyspace(), key);
-    const std::uint64_t size = table.size();
+    const auto hides_any = [&table, fields, size = table.size()] {
+        const auto is_hidden = [&table](ByteView name) {
+            return table.is_hidden(name);
+        };
+        return table.size() < size && (fields.empty() || std::ranges::any_of(fields, is_hidden));
+    };
     if (shard.is_far() || !shard.group().can_read_now() || call.client().has_queued_reads()) {
-        table.hide_due(now_ms + access::Access::kLeaderAheadMsMax);
-        if (table.size() < size || shard.group().readable_index() == kvstore::Index()) {
+        // Without a replica, this node does not know the shard's date.
+        table.hide_due(shard.group().readable_index() != kvstore::Index()
+                           ? now_ms + access::Access::kLeaderAheadMsMax
+                           : collection::Table::kDeadlineMsMax);
+        if (hides_any()) {
             return false;
         }
     }
     table.hide_due(now_ms);
     const std::optional<std::uint64_t> renewed_ms =
-        table.size() < size ? access::Access::find_field_renewal(shard, key) : std::nullopt;
+        hides_any() ? access::Access::find_field_renewal(shard, key) : std::nullopt;
     if (renewed_ms) {
         table.hide_due(*renewed_ms);
     }
@@ -52,8 +63,12 @@ bool try_hide_expired_fields(KeyCall& call, ByteView key, collection::Table& tab
 
 // ---- one key ----
 
-OpenKey::OpenKey(
-    KeyCall& call, ByteView key, Use use, const mvcc::Record& record, CollectionCall* holder)
+OpenKey::OpenKey(KeyCall& call,
+                 ByteView key,
+                 Use use,
+                 const mvcc::Record& record,
+                 CollectionCall* holder,
+                 Arguments fields)
     : key_(key), use_(use), kind_(record.kind) {
     ByteView header = record.value;
     collection::Pages* pages = nullptr;
@@ -82,7 +97,7 @@ OpenKey::OpenKey(
     }
     if (auto* const table = std::get_if<collection::Table>(&structure_);
         table != nullptr && table->has_deadlines()) {
-        needs_replica_ = !try_hide_expired_fields(call, key_, *table);
+        is_expiry_in_doubt_ = !try_hide_expired_fields(call, key_, *table, fields);
     }
 }
 
@@ -181,10 +196,8 @@ OpenKey& CollectionCall::open(ByteView key,
         record.kind = *kinds.begin();
         record.value = {};
     }
-    OpenKey& opened = ++open_count_ == 1 ? first_.emplace(call_, key, use, record)
-                                         : others_.emplace_front(call_, key, use, record, this);
-    must_wait_ = must_wait_ || opened.needs_replica_;
-    return opened;
+    return ++open_count_ == 1 ? first_.emplace(call_, key, use, record, nullptr, named_fields_)
+                              : others_.emplace_front(call_, key, use, record, this);
 }
 
 // After a failure they stay, since end() asks them.
@@ -241,7 +254,7 @@ std::optional<Bytes> CollectionCall::find_value(ByteView key, std::optional<Byte
     }
     OpenKey hash(call_, key, Use::kRead, record);
     const std::optional<ByteView> value = OpenTable(hash)->find(*field);
-    must_wait_ = hash->has_failed();
+    must_wait_ = hash.has_failed();
     return value ? std::optional(Bytes(*value)) : std::nullopt;
 }
 
@@ -293,11 +306,8 @@ bool CollectionCall::check_size(std::span<const ByteView> parts) {
 }
 
 bool CollectionCall::is_ok() const {
-    const auto has_failed = [](const OpenKey& key) {
-        return key->has_failed();
-    };
-    return !must_wait_ && error_.empty() && !(first_ && has_failed(*first_)) &&
-           std::ranges::none_of(others_, has_failed) &&
+    return !must_wait_ && error_.empty() && !(first_ && first_->has_failed()) &&
+           std::ranges::none_of(others_, &OpenKey::has_failed) &&
            (call_.program() == nullptr || !call_.program()->is_over());
 }
 

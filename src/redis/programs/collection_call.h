@@ -37,16 +37,22 @@ enum class Use : std::uint8_t { kRead, kWrite, kReadWrite, kReplace };
 class OpenKey {
 public:
     // The pages that it keeps count against the limit of `holder`, unless that is null.
+    // A read of a hash uses only `fields`, unless that is empty.
     OpenKey(KeyCall& call,
             ByteView key,
             Use use,
             const mvcc::Record& record,
-            CollectionCall* holder = nullptr);
+            CollectionCall* holder = nullptr,
+            Arguments fields = {});
     OpenKey(const OpenKey&) = delete;
     OpenKey& operator=(const OpenKey&) = delete;
 
     [[nodiscard]] ByteView key() const { return key_; }
     [[nodiscard]] mvcc::ValueKind kind() const { return kind_; }
+    // Whether its results are void. A read then runs again as a program.
+    [[nodiscard]] bool has_failed() const {
+        return is_expiry_in_doubt_ || collection_->has_failed();
+    }
     collection::Collection* operator->() const { return collection_; }
     // Requires: kind() has that structure.
     template <typename Structure>
@@ -103,8 +109,8 @@ private:
     const Use use_;
     const mvcc::ValueKind kind_;
     bool has_abandoned_pages_ = false;
-    bool needs_replica_ = false;  // for the time of its shard
-    Bytes header_;                // outside a program, where the next lookup ends the record's view
+    bool is_expiry_in_doubt_ = false;  // of a field that the read uses
+    Bytes header_;  // outside a program, where the next lookup ends the record's view
     std::optional<ShardPages> shard_pages_;
     std::optional<mvcc::StagedPages> workspace_pages_;
     std::optional<CountedPages> counted_pages_;
@@ -175,6 +181,12 @@ public:
     }
     OpenTable open_hash(ByteView key, Use use) {
         return OpenTable(open(key, use, {mvcc::ValueKind::kHash}));
+    }
+    // For a read of the hash in argument 1 that uses only the fields from argument `first` on.
+    // The deadlines of other fields then do not delay it.
+    OpenTable open_hash_fields(std::size_t first) {
+        named_fields_ = arguments().subspan(first);
+        return open_hash(call_[1], Use::kRead);
     }
     OpenTable open_set(ByteView key, Use use) {
         return OpenTable(open(key, use, {mvcc::ValueKind::kSet}));
@@ -287,6 +299,7 @@ private:
     const std::size_t mark_;  // where the reply begins
     std::optional<OpenKey> first_;
     std::forward_list<OpenKey> others_;
+    Arguments named_fields_;  // of `first_`
     std::size_t open_count_ = 0;
     std::size_t held_bytes_ = 0;  // by `others_`
     std::size_t allowed_bytes_ = 0;

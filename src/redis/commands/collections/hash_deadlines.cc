@@ -274,7 +274,7 @@ void reply_and_change_fields(CollectionCall& call, OpenTable hash, FieldList lis
 
 template <TimeForm Form>
 void httl(CollectionCall& call) {
-    const OpenTable hash = call.open_hash(call[1], Use::kRead);
+    const OpenTable hash = call.open_hash_fields(4);
     const FieldList fields = take_only_fields(call);
     const std::uint64_t age_ms = call.read_age_ms();
     reply_for_fields(call, hash, fields, [&](ByteView name) {

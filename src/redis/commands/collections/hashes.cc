@@ -24,11 +24,11 @@ void reply_field(CollectionCall& call, OpenTable hash, ByteView field) {
 }
 
 void hget(CollectionCall& call) {
-    reply_field(call, call.open_hash(call[1], Use::kRead), call[2]);
+    reply_field(call, call.open_hash_fields(2), call[2]);
 }
 
 void hmget(CollectionCall& call) {
-    const OpenTable hash = call.open_hash(call[1], Use::kRead);
+    const OpenTable hash = call.open_hash_fields(2);
     call.reply().array(call.size() - 2);
     for (std::size_t i = 2; i < call.size() && call.keep_running(); ++i) {
         reply_field(call, hash, call[i]);
@@ -36,11 +36,11 @@ void hmget(CollectionCall& call) {
 }
 
 void hexists(CollectionCall& call) {
-    call.integer(call.open_hash(call[1], Use::kRead)->find(call[2]) ? 1 : 0);
+    call.integer(call.open_hash_fields(2)->find(call[2]) ? 1 : 0);
 }
 
 void hstrlen(CollectionCall& call) {
-    call.integer(call.open_hash(call[1], Use::kRead)->find(call[2]).value_or(ByteView()).size());
+    call.integer(call.open_hash_fields(2)->find(call[2]).value_or(ByteView()).size());
 }
 
 template <bool WithNames, bool WithValues>
