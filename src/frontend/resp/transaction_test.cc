@@ -1,6 +1,7 @@
 // MULTI, EXEC and WATCH.
 #include <string>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "frontend/resp/testing/resp_fixture.h"
@@ -40,6 +41,13 @@ TEST_F(RespTransaction, GoesOnAfterACommandThatFails) {
               "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n-ERR value is not an integer or out of "
               "range\r\n+OK\r\n");
     EXPECT_EQ(call("GET a"), "$1\r\n1\r\n");
+}
+
+TEST_F(RespTransaction, CountsACommandWithWrongArgumentsAsFailed) {
+    client_->ask("MULTI\r\nSET a 1 EX soon\r\nSET a 1\r\nEXEC\r\n");
+
+    EXPECT_THAT(client_->ask("INFO commandstats\r\n"),
+                ::testing::ContainsRegex("cmdstat_set:calls=2,[^\r]*failed_calls=1\r"));
 }
 
 TEST_F(RespTransaction, IsDiscardedWhenACommandWasRefused) {

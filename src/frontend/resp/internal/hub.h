@@ -266,6 +266,14 @@ public:
     [[nodiscard]] kv::RequestMeter& meter() { return meter_; }
     [[nodiscard]] CommandMeter& command_meter() { return command_meter_; }
     void count_output(std::size_t bytes) { statistics_.output_bytes += bytes; }
+    // Counts a failed call if its reply, which begins at `from`, is an error. Returns: whether it is.
+    bool count_if_failed(const CommandSpec& spec, ByteView replies, std::size_t from = 0) {
+        const bool has_failed = replies.size() > from && replies[from] == '-';
+        if (has_failed) {
+            ++statistics_of(spec).failed_calls;
+        }
+        return has_failed;
+    }
     void count_call(const CommandSpec& spec) {
         command_meter_.count(spec);
         ++statistics_of(spec).calls;

@@ -139,9 +139,7 @@ bool Pipeline::run_behind_others(const CommandSpec& spec, Arguments arguments) {
             Slot& slot = push_slot(spec, Slot::State::kDone);
             slot.reply.swap(scratch);
             hold(slot, slot.reply.size());
-            if (!slot.reply.empty() && slot.reply.front() == '-') {
-                ++hub_.statistics_of(spec).failed_calls;
-            }
+            hub_.count_if_failed(spec, slot.reply);
             drain();
             return true;
         }
@@ -342,9 +340,7 @@ void Pipeline::run_deferred(Slot& slot) {
     note_read_size(slot.reply.size());
     expect(slot, 0);
     hold(slot, slot.held_bytes + slot.reply.size());
-    if (!slot.reply.empty() && slot.reply.front() == '-') {
-        ++hub_.statistics_of(*slot.spec).failed_calls;
-    }
+    hub_.count_if_failed(*slot.spec, slot.reply);
 }
 
 void Pipeline::load_deferred(Slot& slot) {

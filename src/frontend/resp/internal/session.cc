@@ -640,9 +640,7 @@ bool Session::run_first(const CommandSpec& spec, Arguments arguments) {
     switch (call.run()) {
         case Outcome::kReplied:
             hub_.count_output(output.size() - mark);
-            if (output.size() > mark && output[mark] == '-') {
-                ++hub_.statistics_of(spec).failed_calls;
-            }
+            hub_.count_if_failed(spec, output, mark);
             return true;
         case Outcome::kSubmitted: return true;
         case Outcome::kMustWait:

@@ -236,8 +236,7 @@ void Slot::on_read_failed(const Status& why) {
 }
 
 void Slot::count_outcome() {
-    if (reply.size() > step_begin_ && reply[step_begin_] == '-') {
-        ++hub_.statistics_of(*spec).failed_calls;
+    if (hub_.count_if_failed(*spec, reply, step_begin_)) {
         kv::note_error(span, hub_.last_error());
     } else if (spec->has(kFlagWrite | kFlagMayWrite) ||
                (transaction != nullptr && transaction->has_written())) {

@@ -275,6 +275,7 @@ void Transaction::plan_step(Session& session, TransactionStep& step) {
     step.is_done = outcome == Outcome::kReplied;
     has_awaited_ = has_awaited_ || step.awaited != nullptr;
     hub_.count_call(*step.spec);
+    hub_.count_if_failed(*step.spec, step.reply);
 }
 
 void Transaction::plan_reads(Session& session, TransactionStep& step) {
@@ -385,9 +386,7 @@ void Transaction::run_step(Session& session, TransactionStep& step) {
 
 void Transaction::note_done(TransactionStep& step) {
     step.is_done = true;
-    if (!step.reply.empty() && step.reply.front() == '-') {
-        ++hub_.statistics_of(*step.spec).failed_calls;
-    }
+    hub_.count_if_failed(*step.spec, step.reply);
     for (const Bytes& value : step.values) {
         reply_bytes_ -= value.size();
     }

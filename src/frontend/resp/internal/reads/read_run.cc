@@ -301,9 +301,7 @@ bool ReadRun::call_handler(Target& target, const Request& request, Records recor
         output.resize(mark);
         return false;
     }
-    if (output.size() > mark && output[mark] == '-') {
-        ++session_->hub().statistics_of(spec).failed_calls;
-    }
+    session_->hub().count_if_failed(spec, output, mark);
     return true;
 }
 
