@@ -8,6 +8,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/random.h"
+#include "frontend/resp/testing/pipelines.h"
 #include "frontend/resp/testing/resp_fixture.h"
 
 namespace kvstore::resp {
@@ -59,6 +61,35 @@ TEST_F(RespDivided, ReadsNothingThatIsWrittenBehindIt) {
               "+OK\r\n+OK\r\n$3\r\nold\r\n+OK\r\n$3\r\nnew\r\n");
     EXPECT_EQ(client_->ask("SET a 1\r\nSET z 1\r\nMGET a z\r\nSET z 2\r\nSET a 2\r\n"),
               "+OK\r\n+OK\r\n*2\r\n$1\r\n1\r\n$1\r\n1\r\n+OK\r\n+OK\r\n");
+}
+
+// A field of "h" expires every 10 ms, so its read becomes a program, which may end at once.
+TEST_F(RespDivided, AnswersEveryMixOfReadsThatWaitAndReadsThatDoNot) {
+    const std::vector<std::pair<std::string, std::string>> commands{
+        {"SET w 1", "+OK"},
+        {"SET b 1", "+OK"},
+        {"MGET a z", "1 2"},
+        {"HSCAN h 0 MATCH none COUNT 999", "0"},
+        {"PING", "+PONG"},
+        {"GET z", "2"},
+        {"PUBLISH news 1", ":0"}};
+    call("MSET a 1 z 2");
+    Random random(1);
+    for (int round = 0; round < 500; ++round) {
+        client_->call_words(
+            {"EVAL",
+             "for i = 1, 50 do redis.call('hsetex', 'h', 'px', i * 10, 'fields', 1, i, 1) end",
+             "1",
+             "h"});
+        auto [requests, expected] = commands.front();
+        for (int i = 0; i < 8; ++i) {
+            const auto& [request, reply] = commands[random.below(commands.size())];
+            requests += ";" + request;
+            expected += " " + reply;
+        }
+
+        ASSERT_EQ(summary_of(client_->ask(pipeline_of(requests))), expected) << requests;
+    }
 }
 
 TEST_F(RespDivided, WalksInATransactionOverWhatStoodThen) {

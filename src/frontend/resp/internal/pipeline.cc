@@ -247,7 +247,9 @@ void Pipeline::drain() {
         if (!messages_.empty()) [[unlikely]] {
             messages_.send_due(hub_);
         }
-        if (slot->state == Slot::State::kDone && slot == first_) {
+        // The last step may also have completed a slot that the loop has passed.
+        if (first_->state == Slot::State::kDone) {
+            slot = first_;
             if (!slot->is_silent) {
                 hub_.count_output(slot->reply.size());
                 move_reply(slot->reply, session_.connection().output());
