@@ -18,6 +18,7 @@ namespace {
 using ::testing::AnyOf;
 using ::testing::Contains;
 using ::testing::ElementsAre;
+using ::testing::UnorderedElementsAre;
 
 struct Renewal {
     std::string_view write;  // with a lifetime of 200 ms
@@ -166,6 +167,92 @@ TEST_P(RedisExpiry, ADumpWaitsForTheRenewalOfAField) {
 
         EXPECT_THAT(wait_for_replies(*writer, 1), ElementsAre(":1"));
         EXPECT_EQ(during, ask(*reader, "DUMP k;", 1));
+    }
+}
+
+TEST_P(RedisExpiry, ACopyToAnotherDatabaseWaitsForARenewal) {
+    const auto writer = connect(leader());
+    const auto copier = connect(follower());
+    const auto target = connect(follower());
+    ask(*target, "SELECT 1;SET other 1;", 2);
+    for (const std::string& padding : {std::string("x"), std::string(100'000, 'x')}) {
+        for (const auto& [expire, renew] :
+             {std::pair<std::string_view, std::string_view>("PEXPIRE k 200;", "PERSIST k;"),
+              {"HPEXPIRE k 200 FIELDS 1 f;", kPersistField}}) {
+            send_before_deadline(
+                *writer, "HSET k f v padding " + padding + ";" + std::string(expire), renew);
+
+            EXPECT_THAT(ask(*copier, "COPY k k DB 1 REPLACE;", 1), ElementsAre(":1")) << renew;
+
+            EXPECT_THAT(wait_for_replies(*writer, 1), ElementsAre(":1"));
+            EXPECT_THAT(ask(*target, "HGET k f;DEL k;", 2), ElementsAre("v", ":1")) << renew;
+        }
+    }
+}
+
+TEST_P(RedisExpiry, AHashMovesWhileItsFieldsExpire) {
+    const auto client = connect(follower());
+    ask(*client, "SELECT 1;SET other 1;SELECT 0;", 3);
+    set_disk_slowness(30);
+    for (const std::string& padding : {std::string("x"), std::string(100'000, 'x')}) {
+        ask(*client,
+            "DEL k;HSET k padding " + padding +
+                ";EVAL for\ti=1,999\tdo\tredis.call('hsetex',KEYS[1],'px',i*40,'fields',1,i,1)end "
+                "1 "
+                "k;",
+            3);
+        for (int i = 0; i < 20; ++i) {
+            world().run_for(milliseconds(37));
+
+            ASSERT_THAT(ask(*client, "MOVE k 1;EXISTS k;SELECT 1;MOVE k 0;EXISTS k;SELECT 0;", 6),
+                        ElementsAre(":1", ":0", "+OK", ":1", ":0", "+OK"));
+        }
+    }
+}
+
+// Fields expire during every attempt, but the second has locked the source.
+TEST_P(RedisExpiry, ALargeHashMovesWhileItsFieldsExpire) {
+    const auto client = connect(follower());
+    ask(*client,
+        "SELECT 1;SET other 1;SELECT 0;EVAL "
+        "for\ti=1,999\tdo\tredis.call('hsetex',KEYS[1],'px',i*40,"
+        "'fields',1,i,string.rep('x',5000))end 1 k;",
+        4);
+    set_disk_slowness(20);
+
+    EXPECT_THAT(ask(*client, "MOVE k 1;", 1), ElementsAre(":1"));
+}
+
+TEST_P(RedisExpiry, TheExpiredFieldsOfAMovedHashAreRemoved) {
+    const auto client = connect(follower());
+    ask(*client, "SELECT 1;SET other 1;SELECT 0;", 3);
+    ASSERT_THAT(ask(*client, "HSETEX k PX 300 FIELDS 1 f v;MOVE k 1;SELECT 1;", 3),
+                ElementsAre(":1", ":1", "+OK"));
+
+    world().run_for(milliseconds(1400));
+
+    EXPECT_THAT(ask(*client, "EXISTS k;", 1), ElementsAre(":0"));
+}
+
+// The loser deletes its copy, in which a field has expired meanwhile.
+TEST_P(RedisExpiry, OfTwoMovesOfAHashWithExpiringFieldsOneLeavesNoCopy) {
+    const auto client = connect(follower());
+    const auto rival = connect(follower());
+    ask(*client, "SELECT 1;SET other 1;SELECT 2;SET other 1;SELECT 0;", 5);
+    set_disk_slowness(30);
+    for (int i = 0; i < 20; ++i) {
+        ask(*client,
+            "HSET k f v;EVAL "
+            "for\ti=1,99\tdo\tredis.call('hsetex',KEYS[1],'px',i*10,'fields',1,i,1)end 1 k;",
+            2);
+        rival->send(redis_arrays("MOVE k 2;"));
+
+        const RedisTexts moved{ask(*client, "MOVE k 1;", 1).front(),
+                               wait_for_replies(*rival, 1).front()};
+
+        ASSERT_THAT(moved, UnorderedElementsAre(":0", ":1"));
+        ASSERT_THAT(ask(*client, "SELECT 1;DEL k;SELECT 2;DEL k;SELECT 0;", 5),
+                    ElementsAre("+OK", moved[0], "+OK", moved[1], "+OK"));
     }
 }
 

@@ -70,9 +70,7 @@ private:
             read_lock->add(shard->id(), read_claims(keys));
             static_cast<void>(co_await read_lock->wait());  // the conditions decide either way
         }
-        ScanRange page_read{{.from = order_.source_key, .to = order_.source_key + '\0'}};
-        KVSTORE_CO_TRY(const mvcc::ScanPage found,
-                       co_await reader_.read(context_, shard, std::move(page_read)));
+        KVSTORE_CO_TRY(const mvcc::ScanPage found, co_await read_source(shard));
         if (found.rows.empty()) {
             co_return false;
         }
@@ -89,6 +87,28 @@ private:
         read_lock.reset();
         KVSTORE_CO_TRY_OK(co_await finish_move(&deleting, source->record.mod_revision, copied));
         co_return true;
+    }
+
+    // Returns: at most one row; a revision only if that has pages.
+    async::Task<Result<mvcc::ScanPage>> read_source(ShardHandle shard) {
+        // Unlike a scan, this waits for writes that renew the key or one of its fields.
+        GetKey lookup{.key = order_.source_key};
+        KVSTORE_CO_TRY(auto record, co_await reader_.read(context_, shard, std::move(lookup)));
+        mvcc::ScanPage found;
+        if (record) {
+            found.rows.push_back({.key = order_.source_key,
+                                  .value = std::move(record->value),
+                                  .record = record->record});
+        }
+        if (!record || !has_pages(found.rows.front())) {
+            co_return found;
+        }
+        ScanRange scan{{.from = order_.source_key, .to = order_.source_key + '\0'}};
+        KVSTORE_CO_TRY(found, co_await reader_.read(context_, shard, std::move(scan)));
+        if (found.rows.empty()) {
+            co_return source_changed_status();
+        }
+        co_return found;
     }
 
     [[nodiscard]] Status check(const mvcc::Record& source) const {
@@ -108,7 +128,13 @@ private:
     // These two return the revision of the copy; 0: the target exists.
 
     async::Task<Result<Revision>> copy_record(const mvcc::ScanRow* source) {
-        mvcc::Command command{.operations = {copying_edit(*source, source->value, target_)}};
+        // As a restored hash, the copy keeps its expired fields for a moment (see is_new_copy()).
+        Bytes header;
+        if (source->record.kind == mvcc::ValueKind::kHash) {
+            KVSTORE_CO_TRY(header, restored_value(*source));
+        }
+        const ByteView value = header.empty() ? source->value : header;
+        mvcc::Command command{.operations = {copying_edit(*source, value, target_)}};
         if (order_.mode != KeyTransfer::Mode::kCopyAndReplace) {
             command.conditions.push_back(
                 {.key = target_.key, .condition = {.kind = mvcc::ConditionKind::kAbsent}});
@@ -171,7 +197,7 @@ private:
         const OperationOutcome& deleted = outcome.operations.front();
         co_return deleted.code == Code::kOk || !deleted.had_previous
             ? Status()
-            : Status(Code::kConflict, "clients have changed both the key and its copy");
+            : Status(Code::kConflict, "both the key and its copy have changed");
     }
 
     ShardClient& reader_;

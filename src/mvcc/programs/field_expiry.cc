@@ -2,6 +2,7 @@
 
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "collection/list.h"
 #include "collection/sorted_set.h"
@@ -11,6 +12,16 @@
 
 namespace kvstore::mvcc {
 namespace {
+
+// A MOVE can take back its copy only while that is unchanged, and normally ends within this time.
+bool is_new_copy(const Workspace& workspace, const Record& record) {
+    constexpr std::uint64_t kAgeMsMax = 750;
+    if (record.create_revision != record.mod_revision || workspace.age_ms(record) > kAgeMsMax) {
+        return false;
+    }
+    const std::vector<collection::EventRun> events = collection::events_of(record.value);
+    return events.size() == 1 && events.front().event == collection::Event::kRestore;
+}
 
 void delete_dropped_pages(Workspace& workspace, ByteView key, const Record& record) {
     WorkspacePages pages(workspace, key);
@@ -43,6 +54,9 @@ void remove_due_fields(Workspace& workspace, ByteView key) {
     }
     if (record->kind != ValueKind::kHash) {
         delete_dropped_pages(workspace, key, *record);
+        return;
+    }
+    if (is_new_copy(workspace, *record)) {
         return;
     }
     WorkspacePages pages(workspace, key);
