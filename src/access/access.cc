@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "access/kv_handle.h"
+#include "access/reserved_keys.h"
 #include "kv/data/read_only_command.h"
 #include "kv/programs/element_programs.h"
 
@@ -283,7 +284,7 @@ async::Task<Result<Access::Records>> Access::get_many(CallContext context,
                                                       Verb verb,
                                                       CacheUse use) {
     KVSTORE_CO_TRY_OK(authorizer_.authorize(context, *keyspace, verb, keys));
-    KVSTORE_CO_TRY_OK(check_not_reserved(keys));
+    KVSTORE_CO_TRY_OK(check_not_reserved(*this, keys));
     std::optional<TimedCall> call;
     if (context.is_monitored && !keys.empty()) {
         activity_.count_requests(keys.size(), [&](std::size_t at) {
@@ -319,7 +320,7 @@ async::Task<Result<Access::Records>> Access::get_keys_of(CallContext context,
         KVSTORE_CO_TRY_OK(authorizer_.authorize(context, *keyspace, *command));
     }
     std::vector<Bytes> keys = kv::keys_of_read_only(*command);
-    KVSTORE_CO_TRY_OK(check_not_reserved(keys));
+    KVSTORE_CO_TRY_OK(check_not_reserved(*this, keys));
     co_return co_await reads_.get_many(
         std::move(context), std::move(keyspace), std::move(keys), values_bytes_max);
 }

@@ -4,7 +4,6 @@
 // that costs one test of a flag.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -28,7 +27,6 @@
 #include "kv/shard/holders.h"
 #include "kv/types/databases.h"
 #include "kv/types/elements.h"
-#include "mvcc/page_key.h"
 #include "replication/node_clock.h"
 
 namespace kvstore::access {
@@ -99,12 +97,6 @@ public:
     [[nodiscard]] bool is_memory_full() const { return kv_.admission().is_memory_full(); }
     Status check_limits(const mvcc::Operation& operation) const {
         return kv_.admission().check_limits(operation);
-    }
-    // Errors: kInvalidArgument: one of the keys is that of a collection's page.
-    template <typename Keys>
-    Status check_not_reserved(const Keys& keys) const {
-        const auto page = std::ranges::find_if(keys, mvcc::is_page_key);
-        return page != keys.end() ? check_limits({.key = *page}) : Status();
     }
     // A cache then keeps the key longer. Requires: a client has just been allowed to read it.
     void note_cache_read(const kv::Keyspace& keyspace, ByteView key) {

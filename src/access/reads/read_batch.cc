@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "access/reserved_keys.h"
 #include "mvcc/page_key.h"
 
 namespace kvstore::access {
@@ -27,7 +28,7 @@ Status ReadBatch::add_together(std::span<const ByteView> keys, Verb verb) {
     if (access_->is_guarded()) {
         KVSTORE_TRY_OK(access_->authorizer().authorize(*context_, *keyspace(), verb, keys));
     }
-    KVSTORE_TRY_OK(access_->check_not_reserved(keys));
+    KVSTORE_TRY_OK(check_not_reserved(*access_, keys));
     kv::ReadBatch::add_together(keys, values_for(verb));
     return {};
 }
