@@ -72,9 +72,9 @@ class Trial:
         wait_settled(*self.nodes)
         await self.post("/v1/keyspaces", {"name": "wide", "split_at": list(PREFIXES[1:]), "split": "auto"})
 
-    async def post(self, target: str, body: Step, statuses: tuple[int, ...] = (200, 201, 409)) -> None:
+    async def post(self, target: str, body: Step) -> None:
         def is_done() -> bool:
-            return self.nodes[0].http("POST", target, body).status in statuses
+            return self.nodes[0].http("POST", target, body).status in (200, 201, 409)
 
         await asyncio.to_thread(lambda: wait_until(is_done, target, PATIENCE_SECONDS, BROKEN_CONNECTION))
 
@@ -90,10 +90,14 @@ class Trial:
 
     async def move_leader(self, key: str) -> int:
         """Returns: the new leader, which is not node 0."""
-        heir = max(self.replicas(key) - self.leader(key))
-        # Here 409 means that the node has not become the preferred leader.
-        await self.post(f"/v1/cluster/shards/{self.shard(key)['id']}/leader", {"node": f"n{heir}"}, (200,))
-        return heir
+
+        def try_moving() -> int:
+            # The balancer may move replicas meanwhile, so each try chooses again.
+            heir = max(self.replicas(key) - self.leader(key))
+            target = f"/v1/cluster/shards/{self.shard(key)['id']}/leader?wait=5s"
+            return heir if self.nodes[0].http("POST", target, {"node": f"n{heir}"}).status == 200 else 0
+
+        return await asyncio.to_thread(lambda: wait_until(try_moving, "a leader", PATIENCE_SECONDS, BROKEN_CONNECTION))
 
     async def call(self, runner: Runner, request: Step) -> None:
         answer = await runner.ask(expand(request | {"timeout_ms": 30_000}, {}), PATIENCE_SECONDS)
