@@ -126,6 +126,35 @@ TEST(LeaderBalance, RandomClustersSettleWhereNoChainOfTransfersHelps) {
     }
 }
 
+TEST(LeaderBalance, APreferredLeaderKeepsItsReplicaWhileReplicasAreBalanced) {
+    for (std::uint64_t seed = 1; seed <= 200 && !HasFailure(); ++seed) {
+        SCOPED_TRACE("seed " + std::to_string(seed));
+        Random random(seed);
+        PlacementWorld world(seed);
+        const std::uint64_t zones = random.between(1, 4);
+        for (std::uint64_t left = random.between(4, 8); left > 0; --left) {
+            world.add_node(std::to_string(left / 3 % zones));
+        }
+        for (std::uint64_t left = random.between(2, 12); left > 0; --left) {
+            PlacementShard& shard = world.add_shard({NodeId(1), NodeId(2), NodeId(3)});
+            shard.preferred_leader = NodeId(random.below(4));
+            if (random.chance(1, 2)) {
+                shard.bytes = random.between(1, 1000);
+                shard.load = random.below(2) * random.below(1000);
+            }
+        }
+
+        // Moves for bytes build on each other, so the first of each plan alone would not end.
+        using Pace = PlacementWorld::Pace;
+        ASSERT_NE(world.settle(seed % 2 == 0 ? Pace::kWholePlans : Pace::kAnyPart), 0U);
+
+        for (const PlacementShard& shard : world.input.shards) {
+            EXPECT_TRUE(shard.preferred_leader == NodeId() ||
+                        shard.leader == shard.preferred_leader);
+        }
+    }
+}
+
 TEST(LeaderBalance, AShardStaysWhileItsSiblingIsTransferred) {
     Random random(1);
     PlacementWorld world;

@@ -100,8 +100,7 @@ private:
 
     [[nodiscard]] NodeIndex preferred_leader(const ShardView& shard) const {
         for (const NodeIndex voter : shard.voters) {
-            const NodeView& node = state_.nodes[voter];
-            if (node.id == shard.shard->preferred_leader && node.may_lead) {
+            if (state_.is_preferred_leader(shard, voter) && state_.nodes[voter].may_lead) {
                 return voter;
             }
         }

@@ -76,6 +76,9 @@ struct PlacementState {
     [[nodiscard]] bool counts(const ShardView& shard, NodeIndex node) const {
         return nodes[node].is_alive && !shard.is_damaged(node);
     }
+    [[nodiscard]] bool is_preferred_leader(const ShardView& shard, NodeIndex node) const {
+        return nodes[node].id == shard.shard->preferred_leader;
+    }
     // Whether the shard may be handed to `node` again, as far as earlier attempts tell.
     [[nodiscard]] bool is_heir(const ShardView& shard, NodeIndex node) const;
     [[nodiscard]] std::size_t live_voters(const ShardView& shard) const;

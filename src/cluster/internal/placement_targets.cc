@@ -120,6 +120,7 @@ private:
             const NodeView& node = state_.nodes[at];
             return std::tuple(!state_.counts(shard, at) && shard.is_voter(at),
                               state_.pairs_apart(shard.target, at),
+                              !state_.is_preferred_leader(shard, at),
                               node.load_for(*shard.shard),
                               shard.is_voter(at),
                               shard.leader != at,
@@ -214,18 +215,14 @@ public:
             if (shard.is_fixed || is_only_copy(shard)) {
                 continue;
             }
-            if (shard.shard->bytes) {
-                for (const NodeIndex node : shard.target) {
-                    sized_on_[node].push_back(&shard);
-                }
-                continue;
-            }
-            if (!shard.is_settled()) {
+            if (!shard.shard->bytes && !shard.is_settled()) {
                 undecided_.push_back(&shard);
                 continue;
             }
             for (const NodeIndex node : shard.target) {
-                settled_on_[node].push_back(&shard);
+                if (!state_.is_preferred_leader(shard, node)) {
+                    (shard.shard->bytes ? sized_on_ : settled_on_)[node].push_back(&shard);
+                }
             }
         }
     }
@@ -286,7 +283,8 @@ private:
     // and one too many.
     [[nodiscard]] bool is_free_choice(const ShardView& shard, NodeIndex from, NodeIndex to) const {
         const NodeView& node = state_.nodes[to];
-        if (shard.is_wanted(to) || shard.is_member(from) != shard.is_member(to)) {
+        if (shard.is_wanted(to) || shard.is_member(from) != shard.is_member(to) ||
+            state_.is_preferred_leader(shard, from)) {
             return false;
         }
         return shard.is_member(to) ? node.is_alive && node.may_stay : node.may_take;
@@ -357,7 +355,8 @@ private:
         }
         std::optional<std::pair<NodeIndex, NodeIndex>> best;
         const auto merit = [&](NodeIndex from, NodeIndex to) {
-            return std::tuple(~state_.nodes[to].load_for(*shard.shard),
+            return std::tuple(!state_.is_preferred_leader(shard, from),
+                              ~state_.nodes[to].load_for(*shard.shard),
                               state_.nodes[from].load_for(*shard.shard),
                               shard.leader != from);
         };
