@@ -156,7 +156,10 @@ async def check_all(trial: Trial) -> None:
     trial.nodes[heir].kill()
     await expect("calls leave a dead leader", "given", writes, leader, "z")
     await asyncio.to_thread(trial.nodes[heir].start)
-    await expect("calls return to a restarted leader", "given", gets, lambda _: {heir}, "z")
+    # If a replica was being moved when the node died, the new one has replaced the dead node's.
+    await expect(
+        "calls return to a restarted leader", "given", gets, lambda k: {heir} & trial.replicas(k) or leader(k), "z",
+    )
     for runner, name in itertools.product(trial.runners, urls):
         await trial.call(runner, {"do": "close", "client": name})
 
